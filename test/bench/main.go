@@ -87,7 +87,7 @@ func parse(args []string) (o options, err error) {
 	o.decisions = 10_000_000
 	o.fleet.Baseline = o.baseline
 	o.recording.Baseline = o.baseline
-	o.interfaces = system.InterfaceSuite{Baseline: o.baseline, TracesPerSecond: 100, Budget: time.Second}
+	o.interfaces = system.InterfaceSuite{Baseline: o.baseline, WebDir: "../gateway/web", TracesPerSecond: 100, Budget: time.Second}
 	o.fleet.Phases = system.FleetPhases{History: *history, Settle: 90 * time.Second, Steady: 2 * time.Minute, Fault: 90 * time.Second}
 	if *quick {
 		o.fleet.Phases = system.FleetPhases{History: 10 * time.Second, Steady: 5 * time.Second}

@@ -33,6 +33,8 @@ type clients struct {
 	server *triflow
 	grpc   *grpc.ClientConn
 	mcp    *mcp.ClientSession
+	// browser is nil if the web pages are not measured.
+	browser *browser
 	// commandCPU is the total CPU time of the commands that have run.
 	commandCPU time.Duration
 }
@@ -146,6 +148,13 @@ func (c *clients) callMCP(ctx context.Context, f *feature) error {
 	}
 
 	return err
+}
+
+func (c *clients) callWeb(_ context.Context, f *feature) error {
+	if f.page.path == "" || c.browser == nil {
+		return errNotOffered
+	}
+	return c.browser.open(c.server.rest+f.page.path, f.page.usable)
 }
 
 func (c *clients) callCLI(ctx context.Context, f *feature) error {

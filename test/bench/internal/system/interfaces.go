@@ -25,10 +25,12 @@ const (
 	callTimeout = 2 * time.Minute
 )
 
-// InterfaceSuite measures each feature through REST, gRPC, MCP and the CLI, on a small and a large input.
+// InterfaceSuite measures each feature through REST, gRPC, MCP, the CLI and the web pages, on a small and a large input.
 type InterfaceSuite struct {
 	// Baseline is an optional binary that runs after Triflow.
-	Baseline        string
+	Baseline string
+	// WebDir is the directory gateway/web. The pages of the baseline are not measured, because their elements differ.
+	WebDir          string
 	TracesPerSecond float64
 	Budget          time.Duration
 }
@@ -50,20 +52,21 @@ func (s InterfaceSuite) Measure(ctx context.Context, env report.Environment, bin
 	fmt.Fprintf(&text, `%s
 %d services send traces, metrics and logs for %v or for %v, and every trace is kept. Each cell has the milliseconds
 of one call on the small and on the large input. CPU time is the mean of up to %d calls, and includes the background
-work of the server and the process of the CLI. Latency is the median.
+work of the server and the process of the CLI, but not the browser. Latency is the median. For a web page, it is
+the time until Chromium shows the main list or chart.
 `, env, interfaceServices, smallHistory, sizeRatio*smallHistory, maxCalls)
 
-	for _, subject := range []struct{ name, binary string }{{"`triflow all`", binary}, {"The baseline", s.Baseline}} {
+	for _, subject := range []struct{ name, binary, webDir string }{{"`triflow all`", binary, s.WebDir}, {"The baseline", s.Baseline, ""}} {
 		if subject.binary == "" {
 			continue
 		}
 
-		small, err := s.measure(ctx, subject.binary, dir, smallHistory, progress)
+		small, err := s.measure(ctx, subject.binary, subject.webDir, dir, smallHistory, progress)
 		if err != nil {
 			return report.Section{}, fmt.Errorf("%s, small input: %w", subject.name, err)
 		}
 
-		large, err := s.measure(ctx, subject.binary, dir, sizeRatio*smallHistory, progress)
+		large, err := s.measure(ctx, subject.binary, subject.webDir, dir, sizeRatio*smallHistory, progress)
 		if err != nil {
 			return report.Section{}, fmt.Errorf("%s, large input: %w", subject.name, err)
 		}
@@ -79,7 +82,7 @@ work of the server and the process of the CLI. Latency is the median.
 func costTable(title string, small, large interfaceResult, value func(callCost) time.Duration) string {
 	var table strings.Builder
 
-	fmt.Fprintf(&table, "\n| %s | REST | gRPC | MCP | CLI |\n|---|--:|--:|--:|--:|\n", title)
+	fmt.Fprintf(&table, "\n| %s | REST | gRPC | MCP | CLI | Web |\n|---|--:|--:|--:|--:|--:|\n", title)
 
 	for row, f := range features(storedData{}) {
 		fmt.Fprintf(&table, "| %s |", f.title)
@@ -98,7 +101,7 @@ func costTable(title string, small, large interfaceResult, value func(callCost) 
 	return table.String()
 }
 
-func (s InterfaceSuite) measure(ctx context.Context, binary, dir string, history time.Duration, progress io.Writer) (result interfaceResult, err error) {
+func (s InterfaceSuite) measure(ctx context.Context, binary, webDir, dir string, history time.Duration, progress io.Writer) (result interfaceResult, err error) {
 	t, err := startTriflow(ctx, binary, dir)
 	if err != nil {
 		return result, err
@@ -116,12 +119,19 @@ func (s InterfaceSuite) measure(ctx context.Context, binary, dir string, history
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
 
+	if webDir != "" {
+		if c.browser, err = startBrowser(ctx, webDir); err != nil {
+			return result, err
+		}
+		defer func() { err = errors.Join(err, c.browser.close()) }()
+	}
+
 	result.spans = spans
 
 	for _, f := range features(data) {
 		var row []callCost
 
-		for _, call := range []func(context.Context, *feature) error{c.callREST, c.callGRPC, c.callMCP, c.callCLI} {
+		for _, call := range []func(context.Context, *feature) error{c.callREST, c.callGRPC, c.callMCP, c.callCLI, c.callWeb} {
 			cost, err := s.timeCall(ctx, c, call, &f)
 			if err != nil && !errors.Is(err, errNotOffered) {
 				return result, fmt.Errorf("%s: %w", f.title, err)
