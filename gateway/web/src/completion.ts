@@ -55,6 +55,7 @@ function serviceNames(range: TimeRange): Promise<string[]> {
       ...statisticsTimes(range, Date.now()),
       view: StatisticsView.NAMES,
     });
+
     return services.filter((s) => s.kind === NodeKind.SERVICE).map((s) => s.name);
   });
 }
