@@ -33,8 +33,9 @@ processes:
       OTEL_EXPORTER_OTLP_PROTOCOL: grpc
       OTEL_TRACES_SAMPLER: parentbased_traceidratio
       OTEL_TRACES_SAMPLER_ARG: "0.2"
+    # The services of Temporal listen on --ip, but call each other on 127.0.0.1.
     command: |
-      exec temporal server start-dev --headless --ip $ADDRESS --metrics-port 9090 --log-format json \
+      exec temporal server start-dev --headless --ip 0.0.0.0 --metrics-port 9090 --log-format json \
         --db-filename temporal.db --sqlite-pragma journal_mode=wal --sqlite-pragma synchronous=off \
         --dynamic-config-value frontend.namespaceRPS=$NAMESPACE_RPS \
         --dynamic-config-value matching.numTaskqueueReadPartitions=1 --dynamic-config-value matching.numTaskqueueWritePartitions=1
