@@ -6,9 +6,13 @@ import (
 	"github.com/triflow/triflow/pkg/membudget"
 )
 
-// memTablesPerCache is the size of the shared cache in memtables. Pebble charges memtables to the cache,
-// and each database has two. Three databases therefore leave at least a quarter for blocks.
-const memTablesPerCache = 8
+const (
+	// memTablesPerCache is the least size of the shared cache in memtables. Pebble charges memtables to the cache,
+	// and each database has two. Three databases therefore leave at least a quarter for blocks.
+	memTablesPerCache = 8
+	// maxMemTableBytes keeps a process small until queries fill its cache.
+	maxMemTableBytes = 4 << 20
+)
 
 // SharedOptions returns options with the block cache of the process and memtables that fit into it. With
 // a nil budget, the database gets a cache of its own.
@@ -16,7 +20,7 @@ const memTablesPerCache = 8
 // Stores that exist in large numbers must not use it, because their memtables would evict all blocks.
 func SharedOptions(memory *membudget.Budget) *pebble.Options {
 	share := memory.Share(membudget.StorageCache)
-	o := &pebble.Options{CacheSize: share, MemTableSize: uint64(share / memTablesPerCache)}
+	o := &pebble.Options{CacheSize: share, MemTableSize: uint64(min(share/memTablesPerCache, maxMemTableBytes))}
 	if memory == nil {
 		return o
 	}
