@@ -6,6 +6,7 @@ type Attributes = Record<string, string | number>;
 
 export interface Span {
   service: string;
+  namespace?: string;
   name: string;
   trace: number;
   id: number;
@@ -38,10 +39,10 @@ const keyValues = (attributes: Attributes = {}) =>
     value: typeof value === "number" ? { intValue: value } : { stringValue: value },
   }));
 
-const resourceOf = (service: string) => ({
+const resourceOf = (service: string, namespace = "shop") => ({
   attributes: keyValues({
     "service.name": service,
-    "service.namespace": "shop",
+    "service.namespace": namespace,
     "deployment.environment.name": "test",
   }),
 });
@@ -72,7 +73,7 @@ export function sendSpans(spans: Span[], tenant = "default"): Promise<void> {
   });
 
   const resourceSpans = [...Map.groupBy(spans, (s) => s.service)].map(([service, own]) => ({
-    resource: resourceOf(service),
+    resource: resourceOf(service, own[0]!.namespace),
     scopeSpans: [{ spans: own.map(encode) }],
   }));
 

@@ -83,7 +83,7 @@ test("selecting a region of the heat map compares it with the rest, and lists it
 
   await page.getByRole("link", { name: "Clear the selection" }).click();
   await page.getByText("241 traces, newest first").waitFor();
-  await page.getByRole("link", { name: "Select the slowest 5 %" }).press("Enter");
+  await page.getByRole("link", { name: "Select the slowest 17 %" }).press("Enter");
   await page.getByText("40 traces vs. 201 other traces").waitFor();
 });
 
@@ -327,6 +327,39 @@ test("the map has arrows, marks failing calls, dims the rest and zooms", async (
 
   await graph.getByRole("link", { name: /^tax/ }).click();
   await page.getByRole("heading", { name: "tax (shop, test)" }).waitFor();
+});
+
+test("a typed label selects its service, and a short trace ID is explained", async () => {
+  await page.goto("/traces");
+  await page.getByRole("combobox", { name: "Service" }).fill("Cart (shop, test)");
+  await page.keyboard.press("Enter");
+  await expect.poll(() => parameter("q")).toBe('service="cart,namespace=shop,environment=test"');
+  await rows("Traces").first().waitFor();
+
+  await page.goto("/logs?q=0af76519");
+  await page.getByText("enter all 32 digits").waitFor();
+});
+
+test("a name that two services share offers both", async () => {
+  const inNamespace = (namespace: string, trace: number) =>
+    call(trace, Date.now() - 6000, 20, "web", "db").map((span) => ({ ...span, namespace }));
+
+  await sendSpans(inNamespace("eu", 1), "shared");
+  await sendSpans(inNamespace("us", 2), "shared");
+
+  await page.goto("/map?tenant=shared&focus=db");
+  await expect.poll(() => region("Matching services").getByRole("button").count(), { timeout: 30_000 }).toBe(2);
+  expect(await page.getByRole("group", { name: "Service graph" }).count()).toBe(0);
+
+  // The names of a tenant are reused for 10 s.
+  await vi.waitFor(async () => expect((await api("names:resolve?text=db", "shared")).suggestions).toHaveLength(2), {
+    timeout: 30_000,
+    interval: 500,
+  });
+
+  await page.goto("/services/db?tenant=shared");
+  await page.getByRole("link", { name: "db (us, test)" }).click();
+  await page.getByRole("heading", { level: 1, name: "db (us, test)" }).waitFor();
 });
 
 test("a map of six layers opens whole", async () => {

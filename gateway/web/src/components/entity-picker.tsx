@@ -4,9 +4,9 @@ import { transport } from "../api";
 import { useDraft } from "../draft";
 import { NameKind, NameService, type ResolveNameResponse } from "../gen/triflow/gateway/v1/names_pb";
 import { formatCount } from "../model/number";
-import { serviceLabel } from "../model/service";
+import { parseServiceId, serviceHref, serviceLabel } from "../model/service";
 import { useQuery } from "../query";
-import { setQuery } from "../router";
+import { href, setQuery } from "../router";
 import { Combobox } from "./combobox";
 
 export const names = createClient(NameService, transport);
@@ -28,6 +28,12 @@ function useAnswer(text: string, kind: NameKind, isNeeded: boolean): ResolveName
 export function useResolvedFilter(text: string, kind = NameKind.UNSPECIFIED): { value: string; loading: boolean } {
   const answer = useQuery(text && `filter ${kind} ${text}`, (signal) => names.resolveName({ text, kind }, { signal }));
   return { value: answer.data?.resolved || text, loading: answer.loading };
+}
+
+/** Like useResolvedFilter, for an event handler. */
+export async function resolveFilter(text: string): Promise<string> {
+  const answer = text ? await names.resolveName({ text }).catch(() => undefined) : undefined;
+  return answer?.resolved || text;
 }
 
 /**
@@ -163,6 +169,24 @@ export function UnknownService({
           {label}
         </button>
       ))}
+    </p>
+  );
+}
+
+/** Offers the services that share a name. */
+export function AmbiguousService({ name }: { name: string }) {
+  const ids = useResolvedName(name)?.suggestions.map((s) => s.id) ?? [];
+
+  return (
+    <p class="unknown-service name" role="status">
+      Several services have the name “{name}”. Select one:
+      {ids
+        .filter((id) => parseServiceId(id).name === name)
+        .map((id) => (
+          <a key={id} class="text-action" href={href(serviceHref(id))}>
+            {serviceLabel(id)}
+          </a>
+        ))}
     </p>
   );
 }

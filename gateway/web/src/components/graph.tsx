@@ -182,13 +182,15 @@ function Node({
           {name.length > maxNameLength ? `${name.slice(0, maxNameLength - 1)}…` : name}
         </text>
         <text x="45" y="34">
-          {service.red ? `${formatRate(rate)} · p90 ${formatDuration(durationMillis(p90))}` : "No spans"}
+          {rate > 0 && `${formatRate(rate)} · p90 ${formatDuration(durationMillis(p90))}`}
+          {rate === 0 && "No requests"}
+          {!service.red && "No spans"}
         </text>
         <text x="45" y="48" class={showsState ? "map-state" : undefined}>
           {showsState && `${label}${isCause || !errorRatio ? "" : " · "}`}
           {showsState
             ? !isCause && errorRatio > 0 && `${formatPercent(errorRatio)} fail`
-            : `${formatPercent(errorRatio)} errors`}
+            : rate > 0 && `${formatPercent(errorRatio)} errors`}
         </text>
       </a>
       {hiddenNeighbors > 0 && (

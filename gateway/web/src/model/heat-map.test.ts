@@ -39,7 +39,10 @@ test("a click selects one cell, whose search excludes the lower bound", () => {
 
 test("the slowest rows have at least the share of the traces", () => {
   const grid = toGrid([group(0, -20, 90), group(1, -10, 8), group(2, -5, 2)], 1000);
-  expect(slowest(grid, 0.05)).toMatchObject({ times: { from: 0, to: 3000 }, levels: { from: -11 } });
+  expect(slowest(grid, 0.05)).toMatchObject({
+    region: { times: { from: 0, to: 3000 }, levels: { from: -11 } },
+    share: 0.1,
+  });
 });
 
 test.each(["", "1_2_3", "2_1_0_1", "1_2_1_1", "1_2_500_600", "a_b_c_d"])("%j is no region", (text) => {

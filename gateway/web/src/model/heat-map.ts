@@ -92,20 +92,21 @@ export function snap({ step, height }: Grid, { times, levels }: Region): Region 
   return { times: outward(times, step), levels: outward(levels, height) };
 }
 
-/** Returns the highest rows that together have at least a share of the traces. */
-export function slowest({ cells, step, levels }: Grid, share: number): Region {
+/** Returns the highest rows that together have at least a share of the traces, and the share that they have. */
+export function slowest({ cells, step, levels }: Grid, minShare: number): { region: Region; share: number } {
   const total = cells.reduce((sum, c) => sum + c.count, 0);
   const times = cells.map((c) => c.time);
 
   let [count, from] = [0, levels.to];
   for (const cell of cells.toSorted((a, b) => b.level - a.level)) {
-    if (count >= share * total) break;
+    if (count >= minShare * total && cell.level < from) break;
 
     count += cell.count;
     from = cell.level;
   }
 
-  return { times: { from: Math.min(...times), to: Math.max(...times) + step }, levels: { from, to: levels.to } };
+  const period = { from: Math.min(...times), to: Math.max(...times) + step };
+  return { region: { times: period, levels: { from, to: levels.to } }, share: count / total };
 }
 
 export function formatRegion({ times, levels }: Region): string {

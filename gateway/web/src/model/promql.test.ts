@@ -61,3 +61,10 @@ test("selects the metrics that a service sends", () => {
     String.raw`{service_name="web", deployment_environment_name=~"eu\\.1|"}`,
   );
 });
+
+test("a series links to its own service if another namespace has the same name", () => {
+  expect(relatedSearches({ job: "us/db", service_name: "db", service_namespace: "us" }).logs).toBe(
+    'service="db,namespace=us"',
+  );
+  expect(relatedSearches({ client: "db", client_service_namespace: "us" }).logs).toBe('service="db,namespace=us"');
+});

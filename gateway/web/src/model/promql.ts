@@ -2,7 +2,7 @@
 
 import { NodeKind } from "../gen/triflow/assembly/v1/assembly_pb";
 import { condition, type Slot } from "./search";
-import { parseServiceId } from "./service";
+import { formatServiceId, parseServiceId } from "./service";
 
 /** The functions and keywords that completion offers. */
 export const promqlFunctions = `rate( increase( irate( delta( deriv( sum( avg( min( max( count( topk( bottomk( quantile(
@@ -112,9 +112,17 @@ export function matchedLabels(query: string): Record<string, string> {
 /** Returns the ID or name of the service that a series describes, or "". For a call, it is the client. */
 export function serviceOf(labels: Record<string, string>): string {
   const job = labels.job === "triflow" ? "" : (labels.job?.replace(/^[^/]*\//, "") ?? "");
-  const { service_id, service, service_name, client_id, client } = labels;
-  const ownService = service_id || service || service_name;
-  const clientService = client_id || client;
+
+  const qualified = (name: string | undefined, prefix: string) =>
+    name &&
+    formatServiceId({
+      name,
+      namespace: labels[`${prefix}service_namespace`] ?? "",
+      environment: labels[`${prefix}deployment_environment_name`] ?? "",
+    });
+
+  const ownService = labels.service_id || qualified(labels.service || labels.service_name, "");
+  const clientService = labels.client_id || qualified(labels.client, "client_");
   return ownService || clientService || job;
 }
 

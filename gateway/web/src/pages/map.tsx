@@ -21,7 +21,13 @@ export function MapPage() {
   const depth = Number(query.get("depth")) || 2;
   const resolved = useResolvedFilter(typed).value;
   const services = result.data?.services ?? [];
-  const find = (text: string) => services.find((s) => s.id === text) ?? services.find((s) => s.name === text);
+
+  // The tiles offer the services that share a name.
+  const find = (text: string) => {
+    const named = services.filter((s) => s.name === text);
+    return services.find((s) => s.id === text) ?? (named.length === 1 ? named[0] : undefined);
+  };
+
   const focus = (find(typed) ?? find(resolved))?.id ?? "";
   const showGraph = focus !== "" || typed === "";
   const showTiles = (serviceCount: number) => serviceCount > maxNodes || typed !== "";
@@ -77,8 +83,9 @@ function ServiceTiles({ data, filter }: { data: MapData; filter: string }) {
                   <strong class="name">{serviceLabel(id)}</strong>
                   <span class="sr-only">{label}</span>
                   <span class="tile-note">
-                    {formatPercent(red?.errorRatio ?? Number.NaN)} errors · p90{" "}
-                    {formatDuration(durationMillis(red?.p90))}
+                    {red?.rate
+                      ? `${formatPercent(red.errorRatio)} errors · p90 ${formatDuration(durationMillis(red.p90))}`
+                      : "No requests"}
                   </span>
                 </button>
               );

@@ -6,6 +6,7 @@ import { useResolvedName } from "../components/entity-picker";
 import { QueryBar } from "../components/query-bar";
 import { Empty } from "../components/states";
 import { SearchAllTime } from "../components/time-range";
+import { isShortTraceId } from "../model/palette";
 import { rangeLabel } from "../model/range";
 import {
   attributeKeys,
@@ -96,6 +97,11 @@ export function NoMatches({ signal, range }: { signal: Signal; range: PageRange 
     <Empty title={query ? `No matching ${signal}` : `No ${signal}`}>
       <p>Time range: {rangeLabel(range)}.</p>
       {selectedService(query) && <ServiceCorrections query={query} />}
+      {isShortTraceId(query.trim()) && (
+        <p>
+          To find a trace by its ID, enter all 32 digits. Lists show only the first 8: select these to open the trace.
+        </p>
+      )}
       {unknown.map((key) => (
         <p key={key}>
           <code>{key}</code> is neither a built-in field nor an attribute of the newest {signal}. Check its spelling.

@@ -5,6 +5,7 @@ import { AggregateUnit } from "../gen/triflow/assembly/v1/store_pb";
 import { fitToData } from "../latest";
 import { formatRegion, millisAt, type Region, slowest, toGrid } from "../model/heat-map";
 import { pluralize } from "../model/labels";
+import { formatPercent } from "../model/number";
 import { absolute, fitStart, isFitted, searchTimes, stepOf } from "../model/range";
 import { duration, formatDuration, formatTime } from "../model/time";
 import { useQuery } from "../query";
@@ -52,15 +53,16 @@ export function TraceHeatMap({ result, region }: { result: HeatMapQuery; region:
   if (data?.grid.cells.length === 0) return null;
 
   const omitted = data?.omitted ? `; ${pluralize(data.omitted, "trace")} in the smallest cells are not drawn` : "";
+  const slow = data && slowest(data.grid, 0.05);
 
   return (
     <Section
       title="Durations"
       note={data && `per ${formatDuration(data.grid.step)}${omitted}`}
       actions={
-        data && (
-          <a class="text-action" href={withQuery(selection(slowest(data.grid, 0.05)))}>
-            Select the slowest 5 %
+        slow && (
+          <a class="text-action" href={withQuery(selection(slow.region))}>
+            Select the slowest {formatPercent(slow.share)}
           </a>
         )
       }

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { assembly } from "../api";
-import { ServiceFilter } from "../components/entity-picker";
+import { resolveFilter, ServiceFilter } from "../components/entity-picker";
 import { lazy } from "../components/lazy";
 import { Page, Section, Tabs } from "../components/page";
 import { Paged, usePages } from "../components/paged";
@@ -104,7 +104,7 @@ function TraceSearch({ range }: { range: PageRange }) {
         {!isListOnly && (
           <ServiceFilter
             value={selectedService(query)}
-            onChange={(service) => setQuery({ q: withService(query, service) })}
+            onChange={async (service) => setQuery({ q: withService(query, await resolveFilter(service)) })}
           />
         )}
         <label class="select">

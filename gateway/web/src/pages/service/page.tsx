@@ -1,5 +1,5 @@
 import { assembly, diagnosis, isNotFound } from "../../api";
-import { UnknownService, useResolvedFilter } from "../../components/entity-picker";
+import { AmbiguousService, UnknownService, useResolvedFilter } from "../../components/entity-picker";
 import { Page, RelativeTime, Section, Stat } from "../../components/page";
 import { IncrementalList } from "../../components/paged";
 import { Empty, QueryView } from "../../components/states";
@@ -41,6 +41,7 @@ export function ServicePage({ name }: { name: string }) {
 
   const resolved = useResolvedFilter(name).value;
   const id = result.data?.service?.id ?? resolved;
+  const isAmbiguous = result.error?.fields.some(({ field }) => field === "service");
 
   return (
     <Page
@@ -48,8 +49,10 @@ export function ServicePage({ name }: { name: string }) {
       breadcrumb={{ href: "/", label: "Services" }}
       actions={<TimeRangePicker range={range} />}
     >
-      <State id={id} />
-      {result.error && isNotFound(result.error) ? (
+      {!isAmbiguous && <State id={id} />}
+      {isAmbiguous ? (
+        <AmbiguousService name={id} />
+      ) : result.error && isNotFound(result.error) ? (
         <>
           <UnknownService name={name} onSelect={(other) => navigate(serviceHref(other))} />
           <WithoutSpans id={id} range={range} />
