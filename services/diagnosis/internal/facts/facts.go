@@ -64,12 +64,20 @@ type Deps struct {
 
 // Reader is safe for concurrent use. Its methods are scoped to the tenant of their context, and return gRPC errors.
 type Reader struct {
-	deps  Deps
-	slots chan struct{}
+	deps   Deps
+	slots  chan struct{}
+	latest latestTables
 }
 
 // New returns a Reader.
-func New(deps Deps) *Reader { return &Reader{deps: deps, slots: make(chan struct{}, maxConcurrent)} }
+func New(deps Deps) *Reader {
+	r := &Reader{deps: deps, slots: make(chan struct{}, maxConcurrent)}
+
+	readLatest := func(ctx context.Context) ([]*diagnosisv1.Identity, error) { return r.readIdentities(ctx, time.Time{}) }
+	r.latest = latestTables{now: deps.Now, read: readLatest, byTenant: map[string]cachedTable{}}
+
+	return r
+}
 
 // Request selects the facts. Zero values have the defaults of diagnosisv1.DiffRequest.
 type Request struct {

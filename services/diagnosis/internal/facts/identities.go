@@ -8,16 +8,34 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/summary"
+	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 // identityPeriod is the telemetry from which Identities builds the table.
 const identityPeriod = 15 * time.Minute
 
-// Identities returns the identity table at a time, or at the latest telemetry if that time is zero.
-func (r *Reader) Identities(ctx context.Context, end time.Time) (all []*diagnosisv1.Identity, err error) {
+// Identities returns the identity table at a time, or at the latest telemetry if that time is zero. The latest table of a
+// large system may be some minutes old, but has the current links. The caller must not modify the result.
+func (r *Reader) Identities(ctx context.Context, end time.Time) ([]*diagnosisv1.Identity, error) {
+	if !end.IsZero() {
+		return r.readIdentities(ctx, end)
+	}
+
+	links, err := r.deps.Store.Links(tenant.FromContext(ctx))
+	if err != nil {
+		return nil, status.Errorf(codes.Internal, "read identity links: %v", err)
+	}
+
+	return r.latest.get(ctx, links)
+}
+
+func (r *Reader) readIdentities(ctx context.Context, end time.Time) (all []*diagnosisv1.Identity, err error) {
 	err = r.run(ctx, func(ctx context.Context, in *reading) error {
 		table, err := in.readTable(ctx, end)
 		if err != nil {
