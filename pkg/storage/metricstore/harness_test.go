@@ -91,7 +91,7 @@ func (h *harness) add(series ...*anomalyv1.IncrementSeries) {
 func (h *harness) read(selector string, from, to, step time.Duration) []*anomalyv1.IncrementSeries {
 	matchers, err := h.ParseSelectors([]string{selector})
 	require.NoError(h.t, err)
-	found, err := h.ReadIncrements(h.ctx, IncrementQuery{matchers, baseTime.Add(from), baseTime.Add(to), step})
+	found, err := h.ReadIncrements(h.ctx, IncrementQuery{Matchers: matchers, Start: baseTime.Add(from), End: baseTime.Add(to), Step: step})
 	require.NoError(h.t, err)
 	return found
 }
