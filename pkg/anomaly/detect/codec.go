@@ -65,6 +65,7 @@ func (c *codec) varying(v uint64) uint64 {
 	size := uint(bits.Len64(v)+7) / 8
 	field[0] = byte(size)
 	binary.LittleEndian.PutUint64(field[1:], v)
+
 	c.position += 1 + size
 
 	return v
