@@ -16,7 +16,7 @@ import { addCauses, causeOf, identify, withoutNode } from "../model/map-causes";
 import { refreshMillis, searchTimes, statisticsTimes } from "../model/range";
 import { serviceHref, serviceLabel } from "../model/service";
 import { type Mark, viewOf } from "../model/view";
-import { useQuery } from "../query";
+import { type QueryResult, useQuery } from "../query";
 import type { PageRange } from "../range";
 import { href } from "../router";
 import { incidentHref } from "./incident/links";
@@ -61,29 +61,42 @@ function useCauseIdentities() {
 }
 
 /** Loads the graph with the open incidents or, for a range in the past, with those of that range. */
-export function useMap(range: PageRange) {
+export function useMap(range: PageRange): QueryResult<MapData> {
   const current = range.to === "now";
   const identifyCauses = useCauseIdentities();
+  const refresh = { intervalMillis: refreshMillis(range, 5000) };
 
-  return useQuery(
+  // The graph does not wait for the states, which take longer when a large system is first listed.
+  const listed = useQuery(
+    current ? "states" : "",
+    (signal) => diagnosis.listServiceStates({}, { signal }),
+    refresh,
+  ).data;
+
+  const graph = useQuery(
     `graph ${range.key}`,
-    async (signal): Promise<MapData> => {
+    async (signal) => {
       const now = Date.now();
       const filter = current ? { state: IncidentState.OPEN } : searchTimes(range, now);
 
-      const [{ services, edges }, { incidents }, listed] = await Promise.all([
+      const [{ services, edges }, { incidents }] = await Promise.all([
         assembly.getGraph({ ...statisticsTimes(range, now), view: StatisticsView.BASIC }, { signal }),
         diagnosis.listIncidents(filter, { signal }),
-        current ? diagnosis.listServiceStates({}, { signal }) : undefined,
       ]);
 
       const identities = await identifyCauses(withoutNode(incidents, services), signal);
-      const graph = identities.reduce(identify, { services, edges });
 
-      return { ...graph, incidents, health: new Map(listed?.states.map((s) => [s.serviceId, s])) };
+      return { ...identities.reduce(identify, { services, edges }), incidents };
     },
-    { intervalMillis: refreshMillis(range, 5000) },
+    refresh,
   );
+
+  const data = useMemo(
+    () => graph.data && { ...graph.data, health: new Map(listed?.states.map((s) => [s.serviceId, s])) },
+    [graph.data, listed],
+  );
+
+  return { ...graph, data };
 }
 
 const isCause = (data: MapData, id: string) => data.incidents.some((i) => causeOf(i) === id);

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// minCachedEntities is the size from which a table is reused. The table of 1,000 services takes about 3 s of CPU time.
-	minCachedEntities = 200
+	// LargeSystemEntities is the size from which a table is reused. The table of 1,000 services takes about 3 s of CPU time.
+	LargeSystemEntities = 200
 	// A cached table is replaced after refreshInterval. Until its successor is ready, it is used for up to identityPeriod.
 	refreshInterval = time.Minute
 )
@@ -84,7 +84,7 @@ func (l *latestTables) refresh(ctx context.Context, links []*diagnosisv1.Identit
 
 	maps.DeleteFunc(l.byTenant, func(other string, t cachedTable) bool { return other == name || now.Sub(t.readTime) >= identityPeriod })
 
-	if len(identities) >= minCachedEntities {
+	if len(identities) >= LargeSystemEntities {
 		l.byTenant[name] = cachedTable{identities: identities, links: links, readTime: now}
 	}
 

@@ -45,7 +45,7 @@ func readNumber(ctx context.Context, t *testing.T, l *latestTables, links ...*di
 
 func TestSmallTableIsReadEachTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := slowTables(minCachedEntities - 1)
+		l := slowTables(LargeSystemEntities - 1)
 
 		require.Equal(t, "1", readNumber(t.Context(), t, l))
 		require.Equal(t, "2", readNumber(t.Context(), t, l))
@@ -54,7 +54,7 @@ func TestSmallTableIsReadEachTime(t *testing.T) {
 
 func TestLargeTableIsUsedUntilItsSuccessorIsReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := slowTables(minCachedEntities)
+		l := slowTables(LargeSystemEntities)
 
 		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

@@ -374,12 +374,21 @@ func (b *batch) routesOf(t *tracked) (routes []string) {
 func (b *batch) commit(ctx context.Context) error {
 	var updates []lifecycle.Update
 
+	// The open incidents share one deadline, so that many of them do not delay the messages. Later updates add their facts.
+	openCtx, cancel := b.withDeadline(ctx, factsTimeout)
+	defer cancel()
+
 	for _, id := range slices.Sorted(maps.Keys(b.loaded)) {
 		switch t := b.loaded[id]; {
 		case t.isRemoved && t.stored != nil:
 			updates = append(updates, lifecycle.Update{Old: t.stored})
 		case !t.isRemoved && t.record != t.stored:
-			if err := b.complete(ctx, t); err != nil {
+			factsCtx := ctx
+			if report.IsOpen(t.incident()) {
+				factsCtx = openCtx
+			}
+
+			if err := b.complete(factsCtx, t); err != nil {
 				return err
 			}
 

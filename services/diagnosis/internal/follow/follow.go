@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/pkg/cause/evidence"
@@ -73,6 +74,8 @@ type Follower struct {
 	warnedAt time.Time // zero unless detection is behind
 	// undosChecked has the time of the last call of Explainer.Edits for each tenant.
 	undosChecked map[string]time.Time
+	// listings runs one listing of services for each tenant.
+	listings singleflight.Group
 
 	mu      sync.Mutex // guards the following fields and the tenants
 	tenants map[string]*tenantState

@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -94,21 +95,39 @@ func (f *Follower) services(ctx context.Context) (map[string]bool, error) {
 		return known, nil
 	}
 
-	hasBaseline, err := f.listServices(ctx, known, time.UnixMilli(judged).Add(-baselineTime))
-	if err != nil && len(known) == 0 {
-		return nil, err
-	}
-	if err != nil {
+	// In a large system, the listing takes longer than its caller waits. Its reads have their own deadlines.
+	listing := f.listings.DoChan(tenant.FromContext(ctx), func() (any, error) {
+		hasBaseline, err := f.listServices(context.WithoutCancel(ctx), known, time.UnixMilli(judged).Add(-baselineTime))
+		if err != nil {
+			return nil, err
+		}
+
+		f.mu.Lock()
+		defer f.mu.Unlock()
+
+		state.services = hasBaseline
+		state.listed = f.deps.Now()
+
+		return hasBaseline, nil
+	})
+
+	if len(known) >= facts.LargeSystemEntities {
 		return known, nil
 	}
 
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	select {
+	case result := <-listing:
+		if hasBaseline, ok := result.Val.(map[string]bool); ok {
+			return hasBaseline, nil
+		}
+		if len(known) == 0 {
+			return nil, result.Err
+		}
 
-	state.services = hasBaseline
-	state.listed = f.deps.Now()
-
-	return hasBaseline, nil
+		return known, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // listServices returns a new result of services. An entity has a baseline if it has one in known, or had telemetry at a time.
