@@ -163,6 +163,9 @@ type fakeStores struct {
 	causes map[string]string
 	// edits has the reports of the Kubernetes watcher.
 	edits []evidence.Edit
+	// hasSlowFacts makes each read of facts last until its deadline. expiredReads counts these reads.
+	hasSlowFacts bool
+	expiredReads int
 
 	mu           sync.Mutex
 	explanations int
@@ -196,7 +199,13 @@ func (f *fakeStores) Edits(context.Context, evidence.Range) ([]evidence.Edit, er
 	return f.edits, nil
 }
 
-func (*fakeStores) ForIncident(context.Context, *diagnosisv1.Incident, *diagnosisv1.Incident, []string, time.Time) *diagnosisv1.Difference {
+func (f *fakeStores) ForIncident(ctx context.Context, _, _ *diagnosisv1.Incident, _ []string, _ time.Time) *diagnosisv1.Difference {
+	if f.hasSlowFacts && ctx.Err() == nil {
+		<-ctx.Done()
+
+		f.expiredReads++
+	}
+
 	return &diagnosisv1.Difference{}
 }
 

@@ -174,6 +174,26 @@ func TestPageDoesNotDependOnExplanation(t *testing.T) {
 	}
 }
 
+func TestSlowFactsOfSeveralIncidentsDelayMessagesNoLongerThanOneIncident(t *testing.T) {
+	search := harm{service: "search", route: "GET /search", owner: "search", start: minute, end: 5 * minute, message: "index is missing"}
+
+	expiredReads := func(harms ...harm) (n int) {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture(t)
+			f.stores.hasSlowFacts = true
+
+			f.run(0, 90*time.Second, harms...)
+			require.Len(t, f.messages(), len(harms))
+
+			n = f.stores.expiredReads
+		})
+
+		return n
+	}
+
+	require.Equal(t, expiredReads(checkout), expiredReads(checkout, search))
+}
+
 func TestExplanationIsRepeatedAfterAFailover(t *testing.T) {
 	f := newFixture(t)
 	f.stores.before = func(context.Context) error { return status.Error(codes.Unavailable, "no active instance") }
