@@ -80,7 +80,9 @@ export function FoldedRows({
             {pluralize(folded.length, shown > 0 ? "more fact" : "fact")}
             <Icon name="chevron" />
           </span>{" "}
-          <span class="fact-summary">{summary}</span>
+          <span class="fact-summary" title={summary}>
+            {summary}
+          </span>
         </button>
       )}
       {expanded && <FactRows facts={folded} frame={frame} />}

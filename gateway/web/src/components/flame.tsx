@@ -137,6 +137,7 @@ function Frame({ flame, box, view, id, hue }: { flame: Flame; box: Box; view: Vi
       role="treeitem"
       aria-level={box.depth + 1}
       aria-label={boxText(flame, box).join(": ")}
+      title={`${serviceLabel(serviceId)} ${operation}`}
       style={{ ...boxStyle(box, view), background: change === undefined ? undefined : changeColor(change) }}
     >
       {hasLabel && `${serviceLabel(serviceId)} ${operation}`}

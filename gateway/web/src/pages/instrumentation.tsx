@@ -14,7 +14,7 @@ import { signalName } from "../model/sender";
 import { serviceHref } from "../model/service";
 import { formatDuration } from "../model/time";
 import { useQuery } from "../query";
-import { useTimeRange } from "../range";
+import { useTelemetryRange } from "../range";
 import { href, useRoute } from "../router";
 import { ControlFaults } from "./control-flow";
 import { FilterChip } from "./filters";
@@ -22,7 +22,7 @@ import { Answer, GapList, questions, useInstrumentation } from "./gaps";
 
 /** The gaps, control flow faults and data quality of all services or of one. */
 export function InstrumentationPage() {
-  const range = useTimeRange(last("15m"));
+  const range = useTelemetryRange(last("15m"));
   const service = useRoute().query.get("service") ?? "";
   const check = useInstrumentation(service, range);
 

@@ -320,9 +320,11 @@ function ServiceTable({ rows, range }: { rows: Row[]; range: PageRange }) {
         },
         {
           title: "State",
-          width: "150px",
+          width: "165px",
           cell: (r) => (
-            <span title={healthTooltip(r)}>{r.state[1] && <Status tone={r.state[0]}>{r.state[1]}</Status>}</span>
+            <span title={healthTooltip(r) || r.state[1]}>
+              {r.state[1] && <Status tone={r.state[0]}>{r.state[1]}</Status>}
+            </span>
           ),
         },
         {
