@@ -219,7 +219,7 @@ test("the map of 300 services draws the root cause and can focus on any service"
   await page.locator(".graph a", { hasText: /^cart,.*cause/ }).waitFor();
   expect(await page.locator(".map-node").count()).toBeLessThanOrEqual(30);
   expect(await page.getByRole("region", { name: "All services" }).getByText("100 of 300").count()).toBe(1);
-  await page.getByLabel("Focus on a service").fill("ice-296");
+  await page.getByRole("combobox", { name: "Focus on a service" }).fill("ice-296");
   await page.keyboard.press("Enter");
   await page.getByRole("region", { name: "Matching services" }).getByRole("button").press("Enter");
   await page.locator(".graph a", { hasText: "service-296" }).waitFor();
