@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,11 +33,13 @@ const allStatistics = assemblyv1.StatisticsView_STATISTICS_VIEW_UNSPECIFIED
 // harness is a Reader of a real metric store.
 type harness struct {
 	Reader
-	t        *testing.T
-	store    *metricstore.Store
+	t       *testing.T
+	store   *metricstore.Store
+	elapsed atomic.Int64 // nanoseconds since writeTime
+
+	flushMu  sync.Mutex // guards sums and sequence during the concurrent reads of a query
 	sums     increments.Accumulator
 	sequence uint64
-	elapsed  atomic.Int64 // nanoseconds since writeTime
 }
 
 func newHarness(t *testing.T) *harness {
@@ -63,6 +66,9 @@ func (h *harness) ReadIncrements(ctx context.Context, in *anomalyv1.ReadIncremen
 }
 
 func (h *harness) flush() {
+	h.flushMu.Lock()
+	defer h.flushMu.Unlock()
+
 	for _, e := range h.sums.Flush(h.sequence) {
 		req := new(anomalyv1.AddIncrementsRequest)
 		require.NoError(h.t, proto.Unmarshal(e.Data, req))
