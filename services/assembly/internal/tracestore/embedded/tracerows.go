@@ -19,12 +19,12 @@ func periodOf(start int64) period { return period(uint64(start) / periodNanos) }
 // periodOfKey returns the period of a summary key.
 func periodOfKey(key []byte) period { return periodOf(int64(^binary.BigEndian.Uint64(key[1:]))) }
 
-// firstKey returns a key that precedes the summary keys of p and follows those of later periods.
+// firstKey returns a key that precedes the summary keys of p and follows the keys of later periods.
 func (p period) firstKey() []byte {
 	return binary.BigEndian.AppendUint64([]byte{prefixSummary}, ^(uint64(p)*periodNanos + periodNanos - 1))
 }
 
-// endKey returns a key that follows the summary keys of p and precedes those of earlier periods.
+// endKey returns a key that follows the summary keys of p and precedes the keys of earlier periods.
 func (p period) endKey() []byte {
 	if p == 0 {
 		return []byte{prefixSummary + 1}
