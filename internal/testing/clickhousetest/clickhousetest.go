@@ -5,10 +5,12 @@
 package clickhousetest
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -98,6 +100,15 @@ func (s *Server) handler(target *url.URL) http.Handler {
 		if s.unreachable.Load() {
 			panic(http.ErrAbortHandler)
 		}
+
+		// The server closes the request body when the response starts. If the transport has not yet seen the end
+		// of that body, it aborts the response.
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+
+		r.Body = io.NopCloser(bytes.NewReader(body))
 		proxy.ServeHTTP(w, r)
 	})
 }
