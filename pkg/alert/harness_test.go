@@ -31,8 +31,8 @@ type route struct {
 	isExact bool
 	// isProbe makes the requests health checks.
 	isProbe bool
-	// version is the version of web.
-	version string
+	// version is the version of web. replica, if set, replaces web-1.
+	version, replica string
 	// writes adds a second call to db.
 	writes bool
 	// weight is the adjusted count of each sampled request. 0 means 1.
@@ -189,7 +189,7 @@ func (r route) rows(chance float64) []summary.Key {
 	}
 
 	request := summary.Key{
-		Step: summary.Step{Service: "web", Replica: "web-1", Version: r.version, Name: r.name},
+		Step: summary.Step{Service: "web", Replica: cmp.Or(r.replica, "web-1"), Version: r.version, Name: r.name},
 		Role: summary.Request, Measure: summary.Duration, Flags: flags,
 	}
 	call := summary.Key{

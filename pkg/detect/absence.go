@@ -2,6 +2,7 @@ package detect
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -241,7 +242,14 @@ func (w *window) testReplica(s *service, r *replica, c *serviceCounts) *Observat
 	}
 
 	expected := usual.recentRate()
-	o.poisson(max(0, c.served), expected, expected*(1-silent/active), 1)
+	served := max(0, c.served)
+	remainingShare := 1 - silent/active
+	o.poisson(served, expected, expected*remainingShare, 1)
+
+	// A fall of the traffic also explains fewer requests, and leaves a replica idle by chance. Only the requests that have all
+	// gone to the other replicas speak against that.
+	o.Evidence[0] = min(o.Evidence[0], -served*math.Log(remainingShare))
+	o.IsBad = o.Evidence[0] > 0
 
 	o.Requests = max(expected, c.served)
 	o.Harmed = max(0, expected-c.served)
