@@ -76,6 +76,7 @@ type explainer interface {
 // Service is the diagnosis service. It is safe for concurrent use.
 type Service struct {
 	store     *store.Store
+	facts     *facts.Reader
 	follower  *follow.Follower
 	server    api.Server
 	diagnoser *alerts.Diagnoser
@@ -151,7 +152,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base,
 	})
 
-	return &Service{store: db, follower: follower, server: server, diagnoser: diagnoser, opinions: requester, gauges: gauges}, nil
+	return &Service{store: db, facts: reader, follower: follower, server: server, diagnoser: diagnoser, opinions: requester, gauges: gauges}, nil
 }
 
 // APIs returns the gRPC services that Register registers.
@@ -177,6 +178,7 @@ func (s *Service) Run(ctx context.Context) error {
 	workers.Go(func() { s.opinions.Run(ctx) })
 	s.follower.Run(ctx)
 	workers.Wait()
+	s.facts.Close()
 
 	return s.store.Close()
 }

@@ -66,18 +66,20 @@ type Deps struct {
 type Reader struct {
 	deps   Deps
 	slots  chan struct{}
-	latest latestTables
+	latest *latestTables
 }
 
-// New returns a Reader.
+// New returns a Reader, which the caller must close.
 func New(deps Deps) *Reader {
 	r := &Reader{deps: deps, slots: make(chan struct{}, maxConcurrent)}
 
-	readLatest := func(ctx context.Context) ([]*diagnosisv1.Identity, error) { return r.readIdentities(ctx, time.Time{}) }
-	r.latest = latestTables{now: deps.Now, read: readLatest, byTenant: map[string]cachedTable{}}
+	r.latest = newLatestTables(deps.Now, func(ctx context.Context) (identityTable, error) { return r.readIdentities(ctx, time.Time{}) })
 
 	return r
 }
+
+// Close cancels the reads that have outlived their callers, and waits for them.
+func (r *Reader) Close() { r.latest.close() }
 
 // Request selects the facts. Zero values have the defaults of diagnosisv1.DiffRequest.
 type Request struct {

@@ -20,37 +20,82 @@ import (
 // identityPeriod is the telemetry from which Identities builds the table.
 const identityPeriod = 15 * time.Minute
 
+// identityTable is an identity table as its readers need it.
+type identityTable struct {
+	identities []*diagnosisv1.Identity
+	// firstWindows is the result of Reader.FirstWindows.
+	firstWindows map[string]int64
+}
+
 // Identities returns the identity table at a time, or at the latest telemetry if that time is zero. The latest table of a
 // large system may be some minutes old, but has the current links. The caller must not modify the result.
 func (r *Reader) Identities(ctx context.Context, end time.Time) ([]*diagnosisv1.Identity, error) {
-	if !end.IsZero() {
-		return r.readIdentities(ctx, end)
+	if end.IsZero() {
+		table, err := r.latestTable(ctx)
+		return table.identities, err
 	}
 
+	table, err := r.readIdentities(ctx, end)
+
+	return table.identities, err
+}
+
+// FirstWindows maps the ID of each entity of the latest table to the end of its first window in the period of that table, in Unix
+// milliseconds. The value is 0 for an entity that only links name. The caller must not modify the result.
+func (r *Reader) FirstWindows(ctx context.Context) (map[string]int64, error) {
+	table, err := r.latestTable(ctx)
+	return table.firstWindows, err
+}
+
+func (r *Reader) latestTable(ctx context.Context) (identityTable, error) {
 	links, err := r.deps.Store.Links(tenant.FromContext(ctx))
 	if err != nil {
-		return nil, status.Errorf(codes.Internal, "read identity links: %v", err)
+		return identityTable{}, status.Errorf(codes.Internal, "read identity links: %v", err)
 	}
 
 	return r.latest.get(ctx, links)
 }
 
-func (r *Reader) readIdentities(ctx context.Context, end time.Time) (all []*diagnosisv1.Identity, err error) {
+func (r *Reader) readIdentities(ctx context.Context, end time.Time) (out identityTable, err error) {
 	err = r.run(ctx, func(ctx context.Context, in *reading) error {
 		table, err := in.readTable(ctx, end)
 		if err != nil {
 			return err
 		}
 
+		firstWindows := in.firstWindows(table)
+		out.firstWindows = map[string]int64{}
+
 		for _, e := range table.Entities() {
-			all = append(all, identityToProto(e))
+			out.identities = append(out.identities, identityToProto(e))
+			out.firstWindows[e.ID()] = firstWindows[e]
 		}
 		return nil
 	})
 
-	slices.SortFunc(all, func(a, b *diagnosisv1.Identity) int { return cmp.Compare(a.GetId(), b.GetId()) })
+	slices.SortFunc(out.identities, func(a, b *diagnosisv1.Identity) int { return cmp.Compare(a.GetId(), b.GetId()) })
 
-	return all, err
+	return out, err
+}
+
+// firstWindows returns the first window in which each entity has sent telemetry or has been called.
+func (in *reading) firstWindows(table *identity.Table) map[*identity.Entity]int64 {
+	first := map[*identity.Entity]int64{}
+
+	observe := func(e *identity.Entity, window int64) { first[e] = min(cmp.Or(first[e], window), window) }
+
+	for _, s := range in.Senders {
+		if len(s.Windows) > 0 {
+			observe(table.Sender(s.Service.ID(), s.Replica()), s.Windows[0])
+		}
+	}
+
+	for _, r := range in.Rows {
+		observe(table.Sender(r.Service, r.Replica), r.First)
+		observe(table.Callee(&r.Key), r.First)
+	}
+
+	return first
 }
 
 func (in *reading) readTable(ctx context.Context, end time.Time) (*identity.Table, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/summary"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -136,6 +137,7 @@ func (r *Reader) DeleteSummaries(ctx context.Context) error {
 	// Each deletion is its own source, so that no sequence has to be stored.
 	source := fmt.Sprintf("deletion-%d", r.deps.Now().UnixNano())
 	_, err := r.deps.Increments.AddIncrements(ctx, &anomalyv1.AddIncrementsRequest{Source: source, Sequence: 1, DeleteSummaries: true})
+	r.latest.forget(tenant.FromContext(ctx))
 
 	return err
 }

@@ -3,12 +3,14 @@ package facts
 import (
 	"context"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/ctxtime"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -17,21 +19,20 @@ const readTime = 5 * time.Second
 
 // slowTables returns a cache whose nth read gives a table in which each entity has the ID n.
 func slowTables(entities int) *latestTables {
-	reads := 0
+	var reads atomic.Int64
 
-	read := func(context.Context) (table []*diagnosisv1.Identity, _ error) {
-		time.Sleep(readTime)
+	return newLatestTables(time.Now, func(ctx context.Context) (table identityTable, _ error) {
+		if err := ctxtime.Sleep(ctx, readTime); err != nil {
+			return table, err
+		}
 
-		reads++
-
+		number := strconv.FormatInt(reads.Add(1), 10)
 		for range entities {
-			table = append(table, &diagnosisv1.Identity{Id: strconv.Itoa(reads)})
+			table.identities = append(table.identities, &diagnosisv1.Identity{Id: number})
 		}
 
 		return table, nil
-	}
-
-	return &latestTables{now: time.Now, read: read, byTenant: map[string]cachedTable{}}
+	})
 }
 
 func readNumber(ctx context.Context, t *testing.T, l *latestTables, links ...*diagnosisv1.IdentityLink) string {
@@ -40,12 +41,12 @@ func readNumber(ctx context.Context, t *testing.T, l *latestTables, links ...*di
 	table, err := l.get(ctx, links)
 	require.NoError(t, err)
 
-	return table[0].GetId()
+	return table.identities[0].GetId()
 }
 
 func TestSmallTableIsReadEachTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := slowTables(LargeSystemEntities - 1)
+		l := slowTables(largeSystemEntities - 1)
 
 		require.Equal(t, "1", readNumber(t.Context(), t, l))
 		require.Equal(t, "2", readNumber(t.Context(), t, l))
@@ -54,7 +55,7 @@ func TestSmallTableIsReadEachTime(t *testing.T) {
 
 func TestLargeTableIsUsedUntilItsSuccessorIsReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := slowTables(LargeSystemEntities)
+		l := slowTables(largeSystemEntities)
 
 		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -74,5 +75,38 @@ func TestLargeTableIsUsedUntilItsSuccessorIsReady(t *testing.T) {
 
 		require.Equal(t, "4", readNumber(t.Context(), t, l, &diagnosisv1.IdentityLink{From: "a", To: "b"}), "a new link")
 		require.Equal(t, "5", readNumber(tenant.NewContext(t.Context(), "other"), t, l), "another tenant")
+	})
+}
+
+func TestDeletionDiscardsTheTableAndItsRunningRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := slowTables(largeSystemEntities)
+		require.Equal(t, "1", readNumber(t.Context(), t, l))
+
+		time.Sleep(refreshInterval)
+		require.Equal(t, "1", readNumber(t.Context(), t, l), "this starts the second read")
+
+		l.forget(tenant.Default)
+		time.Sleep(2 * readTime)
+		require.Equal(t, "3", readNumber(t.Context(), t, l))
+	})
+}
+
+func TestCloseEndsARunningRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := slowTables(largeSystemEntities)
+		failed := make(chan error)
+
+		go func() {
+			_, err := l.get(t.Context(), nil)
+			failed <- err
+		}()
+
+		synctest.Wait()
+		l.close()
+		require.ErrorIs(t, <-failed, context.Canceled)
+
+		_, err := l.get(t.Context(), nil)
+		require.ErrorContains(t, err, "stopping")
 	})
 }

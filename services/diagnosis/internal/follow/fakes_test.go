@@ -209,12 +209,9 @@ func (f *fakeStores) ForIncident(ctx context.Context, _, _ *diagnosisv1.Incident
 	return &diagnosisv1.Difference{}
 }
 
-func (*fakeStores) Identities(_ context.Context, end time.Time) ([]*diagnosisv1.Identity, error) {
-	if !end.IsZero() && !end.After(epoch) {
-		return nil, nil
-	}
-
-	return []*diagnosisv1.Identity{{Id: "web"}, {Id: "payment"}, {Id: "search"}}, nil
+func (*fakeStores) FirstWindows(context.Context) (map[string]int64, error) {
+	first := epoch.Add(5 * time.Second).UnixMilli()
+	return map[string]int64{"web": first, "payment": first, "search": first}, nil
 }
 
 func (*fakeStores) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error) {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
-	"golang.org/x/sync/singleflight"
 
 	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/pkg/cause/evidence"
@@ -42,7 +41,7 @@ type Explainer interface {
 // FactReader is implemented by facts.Reader.
 type FactReader interface {
 	ForIncident(ctx context.Context, stored, next *diagnosisv1.Incident, routes []string, until time.Time) *diagnosisv1.Difference
-	Identities(ctx context.Context, end time.Time) ([]*diagnosisv1.Identity, error)
+	FirstWindows(context.Context) (map[string]int64, error)
 }
 
 // Deps holds the dependencies of a Follower.
@@ -74,8 +73,6 @@ type Follower struct {
 	warnedAt time.Time // zero unless detection is behind
 	// undosChecked has the time of the last call of Explainer.Edits for each tenant.
 	undosChecked map[string]time.Time
-	// listings runs one listing of services for each tenant.
-	listings singleflight.Group
 
 	mu      sync.Mutex // guards the following fields and the tenants
 	tenants map[string]*tenantState

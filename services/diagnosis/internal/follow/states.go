@@ -8,16 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -95,72 +91,27 @@ func (f *Follower) services(ctx context.Context) (map[string]bool, error) {
 		return known, nil
 	}
 
-	// In a large system, the listing takes longer than its caller waits. Its reads have their own deadlines.
-	listing := f.listings.DoChan(tenant.FromContext(ctx), func() (any, error) {
-		hasBaseline, err := f.listServices(context.WithoutCancel(ctx), known, time.UnixMilli(judged).Add(-baselineTime))
-		if err != nil {
-			return nil, err
-		}
-
-		f.mu.Lock()
-		defer f.mu.Unlock()
-
-		state.services = hasBaseline
-		state.listed = f.deps.Now()
-
-		return hasBaseline, nil
-	})
-
-	if len(known) >= facts.LargeSystemEntities {
+	firstWindows, err := f.deps.Facts.FirstWindows(ctx)
+	if err != nil && len(known) > 0 {
 		return known, nil
 	}
-
-	select {
-	case result := <-listing:
-		if hasBaseline, ok := result.Val.(map[string]bool); ok {
-			return hasBaseline, nil
-		}
-		if len(known) == 0 {
-			return nil, result.Err
-		}
-
-		return known, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// listServices returns a new result of services. An entity has a baseline if it has one in known, or had telemetry at a time.
-func (f *Follower) listServices(ctx context.Context, known map[string]bool, earlier time.Time) (map[string]bool, error) {
-	latest, err := f.deps.Facts.Identities(ctx, time.Time{})
 	if err != nil {
 		return nil, err
 	}
 
 	hasBaseline := map[string]bool{}
-	hasNew := false
 
-	for _, e := range latest {
-		if id := e.GetId(); id == entity.Identified(id) {
-			hasBaseline[id] = known[id]
-			hasNew = hasNew || !known[id]
+	for id, first := range firstWindows {
+		if id == entity.Identified(id) {
+			hasBaseline[id] = known[id] || first <= judged-baselineTime.Milliseconds()
 		}
 	}
 
-	if !hasNew || earlier.Unix() <= 0 {
-		return hasBaseline, nil
-	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
 
-	before, err := f.deps.Facts.Identities(ctx, earlier)
-	if err != nil && status.Code(err) != codes.NotFound {
-		return nil, err
-	}
-
-	for _, e := range before {
-		if _, isListed := hasBaseline[e.GetId()]; isListed {
-			hasBaseline[e.GetId()] = true
-		}
-	}
+	state.services = hasBaseline
+	state.listed = f.deps.Now()
 
 	return hasBaseline, nil
 }
