@@ -179,6 +179,16 @@ func parseKey(encoded string) (k Key, ok bool) {
 	return k, !r.Failed
 }
 
+// peekKey returns two fields of an encoded key, without parsing the others.
+func peekKey(encoded []byte) (measure Measure, service []byte) {
+	r := codec.Reader{Buf: encoded}
+	r.Next(2) // the role and the outcome
+	measure = Measure(r.Byte())
+	r.Next(1) // the flags
+
+	return measure, r.Bytes()
+}
+
 // overflow returns the key under which k is counted if its partition has too many keys.
 func (k *Key) overflow() Key {
 	return Key{

@@ -18,12 +18,16 @@ const (
 	maxKeyNumber = 1 << 20
 	// peakGrowth is the factor by which a peak must exceed the previous one.
 	peakGrowth = 1.5
+
+	unresolved = none - 1
 )
 
 // Merger sums blocks into rows. It is not safe for concurrent use.
 type Merger struct {
 	ranges  Ranges
 	settled int64
+	// services, if not nil, has the only senders whose rows are summed.
+	services map[string]bool
 
 	// indexes has the index of each encoded key in rows and sums.
 	indexes    map[string]int32
@@ -44,7 +48,7 @@ type Merger struct {
 
 type dictionaryID struct{ writer, id uint64 }
 
-// definition is a key of a dictionary. Its index is none until a block refers to it.
+// definition is a key of a dictionary. Its index is unresolved until a block refers to it, and none if its row is omitted.
 type definition struct {
 	key   []byte
 	index int32
@@ -102,7 +106,7 @@ func (m *Merger) addKeys(writer uint64, data []byte) {
 
 	for number := r.Uvarint(); len(r.Buf) > 0 && !r.Failed && number < maxKeyNumber; number++ {
 		for uint64(len(definitions)) <= number {
-			definitions = append(definitions, definition{index: none})
+			definitions = append(definitions, definition{index: unresolved})
 		}
 
 		definitions[number].key = r.Bytes()
@@ -117,15 +121,13 @@ func (m *Merger) addRows(writer uint64, data []byte) {
 	definitions := m.dictionaries[dictionaryID{writer, r.Uvarint()}]
 	traces := r.Bytes()
 
-	var skipped Counts
-
 	for len(r.Buf) > 0 && !r.Failed {
 		index := m.findRow(definitions, r.Uvarint())
 		traceIndex := r.Uvarint()
 		micros := readSigned(&r)
 
 		if index == none || m.sums[index].isUnfinished && m.window > m.settled {
-			readBuckets(&r, &skipped.Histogram)
+			skipBuckets(&r)
 			continue
 		}
 
@@ -156,15 +158,18 @@ func (m *Merger) findRow(definitions []definition, number uint64) int32 {
 	}
 
 	d := &definitions[number]
-	if d.index == none {
+	if d.index == unresolved {
 		d.index = m.indexOf(d.key)
 	}
 
 	return d.index
 }
 
-// indexOf adds the row of a key if necessary. It returns none for a malformed key.
+// indexOf adds the row of a key if necessary. It returns none for a malformed or omitted key.
 func (m *Merger) indexOf(encoded []byte) int32 {
+	if m.omits(encoded) {
+		return none
+	}
 	if index, ok := m.indexes[string(encoded)]; ok {
 		return index
 	}
@@ -184,6 +189,14 @@ func (m *Merger) indexOf(encoded []byte) int32 {
 	m.sizeBytes += int64(bytesPerRow + len(text))
 
 	return index
+}
+
+// omits reports whether a key is of another sender, or has a measure that only a Decoder reads.
+func (m *Merger) omits(encoded []byte) bool {
+	measure, service := peekKey(encoded)
+	isOtherSender := m.services != nil && !m.services[string(service)]
+
+	return measure == Charged || measure == Delivery || isOtherSender
 }
 
 func (m *Merger) endWindow() {
@@ -245,9 +258,6 @@ func (m *Merger) offer(e example) {
 	}
 }
 
-// isListed is false for the measures that only a Decoder reads.
-func (r *Row) isListed() bool { return r.Measure != Charged && r.Measure != Delivery }
-
 // SizeBytes returns the approximate memory of the rows.
 func (m *Merger) SizeBytes() int64 { return m.sizeBytes }
 
@@ -259,7 +269,7 @@ func (m *Merger) Rows() (rows []*Row, incomplete bool) {
 	for _, key := range slices.Sorted(maps.Keys(m.indexes)) {
 		index := m.indexes[key]
 
-		if r, sum := m.rows[index], &m.sums[index]; sum.Count > 0 && r.isListed() {
+		if r, sum := m.rows[index], &m.sums[index]; sum.Count > 0 {
 			r.Counts = sum.Counts
 			r.Seconds = sum.micros / 1e6
 			rows = append(rows, r)

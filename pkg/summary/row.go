@@ -264,3 +264,10 @@ func readBuckets(r *codec.Reader, h *exphist.Histogram[float64]) (total float64)
 
 	return total
 }
+
+// skipBuckets consumes the output of appendBuckets.
+func skipBuckets(r *codec.Reader) {
+	for readSigned(r) != 0 {
+		r.Varint()
+	}
+}

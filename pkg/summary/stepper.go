@@ -1,14 +1,8 @@
 package summary
 
-import "slices"
-
 // Stepper sums the blocks of some services into one row for each key and step. It is not safe for concurrent use.
 type Stepper struct {
-	merger   *Merger
-	services []string
-	// selected has the indexes of the rows of services among the first checked rows of merger.
-	selected []int
-	checked  int
+	merger *Merger
 
 	start, step, stepEnd int64
 	rows                 []*Row
@@ -16,7 +10,14 @@ type Stepper struct {
 
 // NewStepper returns a Stepper that divides r into steps of a positive length in milliseconds. services has IDs.
 func NewStepper(r Range, step int64, services []string) *Stepper {
-	return &Stepper{merger: NewMerger(Ranges{r}, r.End), services: services, start: r.Start, step: step}
+	m := NewMerger(Ranges{r}, r.End)
+	m.services = map[string]bool{}
+
+	for _, service := range services {
+		m.services[service] = true
+	}
+
+	return &Stepper{merger: m, start: r.Start, step: step}
 }
 
 // Add is like Merger.Add.
@@ -35,13 +36,7 @@ func (s *Stepper) endStep() {
 	m := s.merger
 	m.endWindow()
 
-	for ; s.checked < len(m.rows); s.checked++ {
-		if r := m.rows[s.checked]; r.isListed() && slices.Contains(s.services, r.Service) {
-			s.selected = append(s.selected, s.checked)
-		}
-	}
-
-	for _, index := range s.selected {
+	for index := range m.rows {
 		sum := &m.sums[index]
 
 		if sum.Count > 0 {
