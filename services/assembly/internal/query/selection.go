@@ -38,7 +38,8 @@ type Selection struct {
 
 // Select returns up to limit of the newest stored traces that match q and are not excluded.
 func (qr *Querier) Select(ctx context.Context, q tracestore.Query, limit int, exclude map[id.Trace]bool) (c Selection, err error) {
-	for q.Limit = selectPageSize; ; {
+	// One more trace shows whether there are more. A rare service has few matches, so each needless one costs a long scan.
+	for q.Limit = min(limit+1, selectPageSize); ; q.Limit = min(2*q.Limit, selectPageSize) {
 		if ctx.Err() != nil {
 			return c, ctx.Err()
 		}
