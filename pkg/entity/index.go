@@ -11,14 +11,14 @@ import (
 // Index joins the resources that describe the same thing. It never chooses between two candidates.
 // docs/how-to/traces.md#entities lists the rules. It is not safe for concurrent use.
 type Index struct {
-	byKey    map[key][]Resource
+	byKey    map[key][]candidate
 	resolved map[Resource]Resource
 	traced   map[Service]bool
 	// namespaces holds the known namespaces, and namespaceOf that of each service name.
 	namespaces  map[string]bool
 	namespaceOf Unique[string, string]
 	// joined maps a service to the entity of all its resources.
-	joined Unique[Service, Resource]
+	joined Unique[Service, node]
 	// exporters and addresses hold the Exporter and Address of each scrape target.
 	exporters, addresses Unique[target, string]
 	targetLabels         Unique[targetLabel, string]
@@ -26,6 +26,20 @@ type Index struct {
 	hosts                Unique[key, string]     // by pod and by address
 	// sameServer maps the further names of a database to the one that identifies it.
 	sameServer map[Service]Service
+}
+
+// node identifies an entity. Its fields are as in Resource.
+type node struct {
+	Service    Service
+	Dependency string
+}
+
+func (n node) resource() Resource { return Resource{Service: n.Service, Dependency: n.Dependency} }
+
+// candidate is an entity that has some key. A large system has tens of thousands, and a Resource is four times as large.
+type candidate struct {
+	node
+	Namespace, Instance string
 }
 
 // key is a value by which entities are found.
@@ -62,8 +76,8 @@ func (u Unique[K, V]) Add(k K, v V) {
 // the entities, and of the resources of metrics and logs. The result may depend on their order.
 func NewIndex(traced, others []Resource) *Index {
 	x := &Index{
-		byKey: map[key][]Resource{}, resolved: make(map[Resource]Resource, len(traced)+len(others)), traced: map[Service]bool{}, namespaces: map[string]bool{},
-		namespaceOf: Unique[string, string]{}, joined: Unique[Service, Resource]{}, exporters: Unique[target, string]{},
+		byKey: map[key][]candidate{}, resolved: make(map[Resource]Resource, len(traced)+len(others)), traced: map[Service]bool{}, namespaces: map[string]bool{},
+		namespaceOf: Unique[string, string]{}, joined: Unique[Service, node]{}, exporters: Unique[target, string]{},
 		addresses: Unique[target, string]{}, brokers: Unique[string, Service]{}, hosts: Unique[key, string]{},
 		sameServer: map[Service]Service{}, targetLabels: Unique[targetLabel, string]{},
 	}
@@ -223,13 +237,13 @@ func (x *Index) insert(r Resource) {
 	if r.Target != "" && x.Exporter(r) == HostExporter {
 		x.hosts.Add(key{byAddress, r.Target}, found.Host)
 	}
-	if r != r.node() {
+	if r != r.node().resource() {
 		x.joined.Add(r.Service, found.node())
 	}
 	// A monitored system does not run in the pod of a Collector, a separate exporter or another entity.
 	isOtherPod := r.Dependency != "" || strings.Contains(r.Pod, "exporter") || x.find(byPod, r.Pod, r, nil).Service.Name != ""
 	if found.Dependency != "" && isOtherPod {
-		found = found.node()
+		found = found.node().resource()
 	}
 	x.add(found)
 }
@@ -241,8 +255,7 @@ func (x *Index) add(r Resource) {
 	}
 
 	at := x.locate(r.Service)
-	entry := r.node()
-	entry.Namespace = cmp.Or(r.Namespace, at.namespace)
+	entry := candidate{node: r.node(), Namespace: cmp.Or(r.Namespace, at.namespace)}
 	put := func(kind, value string) {
 		if k := (key{kind, value}); value != "" && !slices.Contains(x.byKey[k], entry) {
 			x.byKey[k] = append(x.byKey[k], entry)
@@ -271,12 +284,12 @@ func (x *Index) add(r Resource) {
 
 // find returns the only entity that has a key, is in the scope of r and passes the filter, if any. It
 // prefers an equal scope to an unknown one. The result has an Instance if there is only one.
-func (x *Index) find(kind, value string, r Resource, filter func(Resource) bool) Resource {
+func (x *Index) find(kind, value string, r Resource, filter func(candidate) bool) Resource {
 	namespace := r.effectiveNamespace()
 	home, seen := x.namespaceOf[value]
 	inSeveralNamespaces := seen && home == ""
 
-	entities, instances := Unique[bool, Resource]{}, Unique[Resource, string]{}
+	entities, instances := Unique[bool, node]{}, Unique[node, string]{}
 	for _, c := range x.byKey[key{kind, value}] {
 		sameServiceNamespace := namespace != "" && namespace == c.Service.Namespace
 		sameNamespace := namespace == c.Namespace || sameServiceNamespace
@@ -296,17 +309,16 @@ func (x *Index) find(kind, value string, r Resource, filter func(Resource) bool)
 			continue
 		}
 
-		entities.Add(false, c.node())
-		entities.Add(sameNamespace && sameEnvironment, c.node())
-		instances.Add(c.node(), c.Instance)
+		entities.Add(false, c.node)
+		entities.Add(sameNamespace && sameEnvironment, c.node)
+		instances.Add(c.node, c.Instance)
 	}
 
-	found := entities[true]
-	if found == (Resource{}) {
-		found = entities[false]
-	}
+	only := cmp.Or(entities[true], entities[false])
 
-	found.Instance = instances[found]
+	found := only.resource()
+	found.Instance = instances[only]
+
 	return found
 }
 
@@ -326,5 +338,5 @@ func (x *Index) Find(s Service) Resource {
 	if at.system != "" {
 		k = key{bySystem, at.system + "@" + at.host}
 	}
-	return x.find(k.kind, k.value, Resource{Service: s}, func(c Resource) bool { return c.Service.Name == s.Name })
+	return x.find(k.kind, k.value, Resource{Service: s}, func(c candidate) bool { return c.Service.Name == s.Name })
 }

@@ -25,7 +25,7 @@ func (x *Index) Resolve(r Resource) Resource {
 // ResolveID is like Resolve for telemetry that has only the ID of a service or dependency.
 func (x *Index) ResolveID(id, dependency string) Resource {
 	r := Resource{Service: ParseService(id), Dependency: dependency}
-	joined := x.joined[r.Service]
+	joined := x.joined[r.Service].resource()
 	isNamedService := dependency == "" && !r.IsUnnamed()
 	joinsNamedService := joined.Service.Name != "" && !joined.IsUnnamed()
 	if isNamedService && joinsNamedService {
@@ -89,7 +89,7 @@ func (x *Index) owner(r Resource) Resource {
 	scope, at := r, x.locate(r.jobOrWorkload())
 	scope.Namespace = cmp.Or(r.Namespace, at.namespace)
 	// A traced service stays itself, and only the instance is looked up.
-	filter := func(c Resource) bool { return !x.traced[r.Service] || r.IsUnnamed() || c.Service == r.Service }
+	filter := func(c candidate) bool { return !x.traced[r.Service] || r.IsUnnamed() || c.Service == r.Service }
 	keys := []key{{byContainer, r.ContainerID}, {byPod, r.Pod}, {byProcess, r.Process}, {byAddress, r.Target}, {byName, at.host}}
 	if r.Executable != "" {
 		keys = append(keys, key{byProcess, r.Host + "/" + r.Executable})
@@ -117,12 +117,12 @@ func (x *Index) endpoint(address Service) Resource {
 	scope := Resource{Service: address, Namespace: at.namespace}
 	if _, err := netip.ParseAddr(at.host); err == nil {
 		if found := x.find(byAddress, at.host, scope, nil); found.Service.Name != "" {
-			return found.node()
+			return found.node().resource()
 		}
 	}
 
 	port := cmp.Or(at.port, 80)
-	return x.find(byName, at.host, scope, func(c Resource) bool {
+	return x.find(byName, at.host, scope, func(c candidate) bool {
 		return c.Dependency != Database || x.locate(c.Service).listensOn(port)
 	})
 }
@@ -139,9 +139,9 @@ func (x *Index) store(monitored Service) Resource {
 	at := x.locate(monitored)
 	scope := Resource{Service: monitored, Namespace: at.namespace}
 	if at.system == "" { // the receiver reported no address
-		return x.find(bySystem, monitored.Name, scope, func(c Resource) bool { return x.traced[c.Service] })
+		return x.find(bySystem, monitored.Name, scope, func(c candidate) bool { return x.traced[c.Service] })
 	}
-	return x.find(bySystem, at.system+"@"+at.host, scope, func(c Resource) bool { return x.locate(c.Service).port == at.port })
+	return x.find(bySystem, at.system+"@"+at.host, scope, func(c candidate) bool { return x.locate(c.Service).port == at.port })
 }
 
 // exported returns the database of an exporter. Without an address, that is the one on its host or in
@@ -172,7 +172,7 @@ func (x *Index) exported(system, address string, r Resource) Resource {
 // broker returns the only queue of the only broker of a system, or else the broker. Spans do not
 // identify the broker of a queue.
 func (x *Index) broker(system string, r Resource) Resource {
-	queue := x.find(bySystem, system, r, func(c Resource) bool { return x.traced[c.Service] })
+	queue := x.find(bySystem, system, r, func(c candidate) bool { return x.traced[c.Service] })
 	if queue.Service.Name != "" && x.brokers[system] == r.jobOrWorkload() {
 		return queue
 	}
@@ -180,7 +180,7 @@ func (x *Index) broker(system string, r Resource) Resource {
 }
 
 // node returns the fields of r that identify its entity.
-func (r Resource) node() Resource { return Resource{Service: r.Service, Dependency: r.Dependency} }
+func (r Resource) node() node { return node{Service: r.Service, Dependency: r.Dependency} }
 
 // as returns r as a part of another entity, or r if that is empty.
 func (r Resource) as(other Resource) Resource {
