@@ -69,6 +69,8 @@ type senderState struct {
 	windows  recentWindows
 	received int64 // of the last batch
 	changed  bool  // since the last report
+	// reported is the sender's part of the last report. Most senders of a large system are unchanged in the next one.
+	reported *anomalyv1.SenderProgress
 }
 
 // Tracker holds the progress of one consumer. The zero value is ready to use and safe for
@@ -133,7 +135,7 @@ func (t *Tracker) Release(batches ...*Batch) {
 	}
 }
 
-// Report returns the current progress and removes idle senders.
+// Report returns the current progress and removes idle senders. The caller must not modify the senders of the result.
 func (t *Tracker) Report(source string, signal handoffv1.Signal) *anomalyv1.ReportProgressRequest {
 	return t.report(source, signal, func(*senderState) bool { return true })
 }
@@ -160,12 +162,15 @@ func (t *Tracker) report(source string, signal handoffv1.Signal, include func(*s
 
 	for tenant, senders := range t.tenants {
 		for key, s := range senders {
-			if include(s) {
+			if s.changed {
 				latest, confirmed := s.windows.latest()
-				out.Senders = append(out.Senders, &anomalyv1.SenderProgress{
+				s.reported = &anomalyv1.SenderProgress{
 					Tenant: tenant, ServiceId: key.serviceID, Instance: key.instance, Tentative: !confirmed,
 					LatestTime: timestamp(latest.at), ReceiveTime: timestamp(latest.received),
-				})
+				}
+			}
+			if include(s) {
+				out.Senders = append(out.Senders, s.reported)
 			}
 
 			s.changed = false
