@@ -98,3 +98,11 @@ func TestEvaluate(t *testing.T) {
 		})
 	}
 }
+
+func TestCooldownNamesTheLatestPlan(t *testing.T) {
+	in := Input{Limits: Limits{Cooldown: 10 * time.Minute}, Now: time.Date(2026, 1, 5, 12, 0, 0, 0, time.UTC), Plan: restart("next")}
+	ran(&in, plan.Recovered, 2).Id = "latest"
+	ran(&in, plan.Recovered, 9)
+
+	require.Regexp(t, `^plan latest has .* ends at 2026-01-05T12:08:00Z$`, in.checkCooldown().Error())
+}
