@@ -12,12 +12,15 @@ import (
 
 // HasException reports whether a span has an exception event.
 func HasException(t *otlp.Traces, s *otlp.Span) bool {
-	if s.Events == 0 {
+	const name = "exception"
+
+	// Searching the bytes is several times cheaper than skipping the attributes to reach the events.
+	if s.Events == 0 || !bytes.Contains(t.BytesOf(s.Raw), []byte(name)) {
 		return false
 	}
 
 	for event := range t.Events(s) {
-		if string(t.BytesOf(event.Name)) == "exception" {
+		if string(t.BytesOf(event.Name)) == name {
 			return true
 		}
 	}
