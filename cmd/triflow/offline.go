@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/services/diagnosis"
 )
 
@@ -17,6 +20,13 @@ func runOffline(ctx context.Context, cfg diagnosis.Config, stderr io.Writer, use
 	all := settings.Defaults[allCmd]()
 	all.Diagnosis = cfg
 	all.Assembly.TraceMaxWait = all.Assembly.TraceIdleTimeout // a root that the input lacks will not arrive
+
+	// Parsing the embedded tables takes about as long as opening the stores, which mostly waits for the disk.
+	var parsing sync.WaitGroup
+	defer parsing.Wait()
+
+	parsing.Go(func() { knowledge.Default() })
+	parsing.Go(redact.Prepare)
 
 	return runInMemory(ctx, all, make(chan struct{}), stderr, use)
 }

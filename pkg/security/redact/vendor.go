@@ -20,6 +20,9 @@ type vendorRules struct {
 	byKeyword map[string][]*config.Rule
 }
 
+// Prepare parses the rules that the first masking would otherwise wait for.
+func Prepare() { loadVendorRules() }
+
 // loadVendorRules parses the rules on first use. Each compiles its pattern when it is first needed.
 var loadVendorRules = sync.OnceValue(func() vendorRules {
 	all, err := config.Default()
