@@ -44,7 +44,7 @@ func (p *process) sampling(cfg sampling.Config) (*sampling.Service, error) {
 	}
 
 	s, err := sampling.New(cfg, sampling.Deps{
-		Log: p.logger("sampling"), Meter: p.meter("sampling"), Memory: p.memory.Budget, Now: now, Dir: dir,
+		Log: p.logger("sampling"), Meter: p.meter("sampling"), Memory: p.memory.Budget, Now: now, Dir: dir, IsShortLived: p.memory.IsShortLived,
 		Access: p.auth, AgentAccess: agentAccess, Guard: p.guard, Peers: p.internalTLS, Listen: p.listen, Dial: p.dialAddress,
 	})
 	if err != nil {

@@ -25,6 +25,9 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/remote"
 )
 
+// shortLivedSegmentBytes shortens the start, which fills the first segment of the Raft log with zeros.
+const shortLivedSegmentBytes = 1 << 20
+
 // Deps holds the dependencies of a Service.
 type Deps struct {
 	Log   *slog.Logger
@@ -34,6 +37,8 @@ type Deps struct {
 	Now    func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
+	// IsShortLived is true if no later process opens Dir.
+	IsShortLived bool
 	// Access configures TLS and authentication for remote sampling, and AgentAccess for OpAMP. Nil
 	// disables both.
 	Access, AgentAccess *auth.Authenticator
@@ -64,6 +69,10 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if deps.Listen != nil {
 		host.Listen = deps.Listen
 	}
+	if deps.IsShortLived {
+		host.SegmentBytes = shortLivedSegmentBytes
+	}
+
 	return newWithHost(host, cfg, deps)
 }
 
