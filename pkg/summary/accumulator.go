@@ -24,6 +24,9 @@ const (
 	// maxIdleFlushes is the number of flushes after which an unused dictionary is released.
 	maxIdleFlushes = 512
 
+	// minNanos gives the shortest durations one bucket, which keeps the histograms small.
+	minNanos = uint64(50 * time.Microsecond)
+
 	none = -1
 )
 
@@ -100,9 +103,8 @@ type pendingRow struct {
 	// lastObservation is the start of a linked list.
 	lastObservation int32
 	micros          float64
-	example         id.Trace
-	exampleNanos    uint64
-	traits          traits
+	exampleTrace
+	traits traits
 }
 
 type observation struct {
@@ -130,38 +132,61 @@ type Accumulator struct {
 // Observe adds a duration in nanoseconds, which is rounded to microseconds. A negative weight retracts an
 // earlier observation. trace may be zero.
 func (a *Accumulator) Observe(s *Series, window int64, nanos uint64, weight float64, trace id.Trace) {
+	r := a.row(s, window)
+	r.micros += weightedMicros(nanos, weight)
+
+	a.addBucket(r, exphist.Index(max(nanos, minNanos), Scale), weight)
+
+	if !math.Signbit(weight) {
+		r.offer(trace, nanos, r.traits.prefersLongest)
+	}
+}
+
+func weightedMicros(nanos uint64, weight float64) float64 { return float64((nanos+500)/1000) * weight }
+
+// row returns a row, which is valid until the next call.
+func (a *Accumulator) row(s *Series, window int64) *pendingRow {
 	if s.round != a.flushes+1 || s.window != window {
 		s.row = a.findRow(s, window)
 		s.round = a.flushes + 1
 		s.window = window
 	}
 
-	r := &a.rows[s.row]
-	r.micros += float64((nanos+500)/1000) * weight
-
-	// One bucket for the shortest durations keeps the histograms small.
-	const minNanos = uint64(50 * time.Microsecond)
-
-	bucket := int32(exphist.Index(max(nanos, minNanos), Scale))
-	if last := r.lastObservation; last != none && a.observations[last].bucket == bucket {
-		a.observations[last].weight += weight
-	} else {
-		r.lastObservation = int32(len(a.observations))
-		a.observations = append(a.observations, observation{bucket: bucket, previous: last, weight: weight})
-	}
-
-	if !math.Signbit(weight) && !trace.IsZero() && r.prefers(trace, nanos) {
-		r.example = trace
-		r.exampleNanos = nanos
-	}
+	return &a.rows[s.row]
 }
 
-func (r *pendingRow) prefers(trace id.Trace, nanos uint64) bool {
-	if r.traits.prefersLongest {
-		return nanos >= r.exampleNanos
+func (a *Accumulator) addBucket(r *pendingRow, bucket int, weight float64) {
+	if last := r.lastObservation; last != none && a.observations[last].bucket == int32(bucket) {
+		a.observations[last].weight += weight
+		return
 	}
 
-	return r.example.IsZero() || compareTraces(trace, r.example) < 0
+	a.observations = append(a.observations, observation{bucket: int32(bucket), previous: r.lastObservation, weight: weight})
+	r.lastObservation = int32(len(a.observations) - 1)
+}
+
+// exampleTrace is the example of some observations.
+type exampleTrace struct {
+	example      id.Trace
+	exampleNanos uint64
+}
+
+// offer keeps the trace with the longest observation, or else the lowest trace ID. It ignores the zero ID.
+func (e *exampleTrace) offer(trace id.Trace, nanos uint64, prefersLongest bool) {
+	var isPreferred bool
+
+	switch {
+	case trace.IsZero():
+	case prefersLongest:
+		isPreferred = nanos >= e.exampleNanos
+	default:
+		isPreferred = e.example.IsZero() || compareTraces(trace, e.example) < 0
+	}
+
+	if isPreferred {
+		e.example = trace
+		e.exampleNanos = nanos
+	}
 }
 
 func compareTraces(a, b id.Trace) int { return bytes.Compare(a[:], b[:]) }

@@ -137,14 +137,19 @@ func (a *Accumulator) Observe(s *Series, windowEnd int64, nanos uint64, weight f
 	w.count += weight
 	w.nanos += weighted(nanos, weight)
 
-	o := observation{bucket: zeroBucket, previous: w.lastObservation, weight: weight}
+	bucket := zeroBucket
 	if nanos > 0 {
-		o.bucket = int32(exphist.Index(nanos, spanseries.Schema))
+		bucket = exphist.Index(nanos, spanseries.Schema)
 	}
 
+	a.addBucket(w, bucket, weight)
+}
+
+func (a *Accumulator) addBucket(w *window, bucket int, weight float64) {
+	a.observations = append(a.observations, observation{bucket: int32(bucket), previous: w.lastObservation, weight: weight})
+
 	w.observations++
-	w.lastObservation = int32(len(a.observations))
-	a.observations = append(a.observations, o)
+	w.lastObservation = int32(len(a.observations) - 1)
 }
 
 // OfferExemplar keeps the exemplar with the highest value in each window.
