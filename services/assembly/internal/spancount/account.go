@@ -125,29 +125,50 @@ type posting struct {
 
 // countPostings adds or retracts postings.
 func (c *Counter) countPostings(postings []posting, sign float64, trace id.Trace) {
-	for _, p := range postings {
+	var counted *posting // the charge that has been counted with its entry
+
+	for i := range postings {
+		p := &postings[i]
 		a, weight := p.account, sign*p.weight
-		if a.row != nil {
+
+		switch {
+		case p == counted:
+		case a.row != nil:
 			c.summaries.Observe(a.row, p.window, p.nanos, weight, trace)
-			continue
-		}
+		case a.Stage == provisional, a.Outcome == awaitedRevision: // these series are no longer written
+		case a.Part == wholeEntry:
+			views := increments.Views{Histograms: [2]*increments.Series{a.seconds}}
+			if counted = chargeOf(p, postings[i+1:]); counted != nil {
+				views.Row = counted.account.row
+			}
 
-		if a.Stage == provisional || a.Outcome == awaitedRevision { // these series are no longer written
-			continue
-		}
-
-		if a.Part == wholeEntry {
-			c.sums.Observe(a.seconds, p.window, p.nanos, weight)
-			continue
-		}
-
-		if p.nanos > 0 {
-			c.sums.AddDuration(a.seconds, p.window, p.nanos, weight)
-		}
-		if p.count > 0 {
-			c.sums.Add(a.count, p.window, float64(p.count)*weight)
+			c.requests.Observe(views, p.window, p.nanos, weight, trace)
+		default:
+			if p.nanos > 0 {
+				c.sums.AddDuration(a.seconds, p.window, p.nanos, weight)
+			}
+			if p.count > 0 {
+				c.sums.Add(a.count, p.window, float64(p.count)*weight)
+			}
 		}
 	}
+}
+
+// chargeOf returns the posting to a row of the measure summary.Charged that is the same observation as an entry, or nil. A
+// revised entry has none, and neither has an entry whose weight is rounded.
+func chargeOf(entry *posting, later []posting) *posting {
+	for i := range later {
+		p := &later[i]
+
+		switch a := p.account; {
+		case a.row == nil && a.Part == wholeEntry:
+			return nil
+		case a.Row.Measure == summary.Charged && p.window == entry.window && p.nanos == entry.nanos && p.weight == entry.weight:
+			return p
+		}
+	}
+
+	return nil
 }
 
 // accountKey consists of words without padding, which a map hashes fastest.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/summary"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -58,6 +59,7 @@ type Counter struct {
 	// The state of the current round.
 	sums        increments.Accumulator
 	summaries   summary.Accumulator
+	requests    increments.Tallies
 	loadWindows map[uint64]*loadWindow
 	changes     Changes
 	consumers   []uint64 // traces that link to a producer that has now arrived
@@ -144,13 +146,20 @@ func (c *Counter) countSpans(key uint64, traceID id.Trace, arrived []span) {
 func (c *Counter) update(key uint64, t *trace, since uint64) (changed bool) {
 	results := c.graph.build(key, t.spans)
 	c.graph.learnJobs()
-	changed = c.summarize(t, c.graph.place())
+	placements := c.graph.place()
 
 	for i := range t.spans {
-		if s := &t.spans[i]; s.end > since && s.counted != results[i] {
-			c.countResult(s, retract)
-			s.counted, changed = results[i], true
-			c.countResult(s, add)
+		s := &t.spans[i]
+
+		revised := s.counted
+		if s.end > since {
+			revised = results[i]
+		}
+
+		if s.placed != placements[i] || s.counted != revised {
+			c.revise(t, s, placements[i], revised)
+
+			changed = true
 		}
 	}
 
@@ -163,6 +172,48 @@ func (c *Counter) update(key uint64, t *trace, since uint64) (changed bool) {
 	c.countPostings(postings, add, t.id)
 	t.postings = append(t.postings[:0], postings...)
 	return true
+}
+
+// revise replaces the placement and the result of a span of t.
+func (c *Counter) revise(t *trace, s *span, p placement, r result) {
+	before := c.viewsOf(t.spans, s)
+
+	if s.placed != p {
+		c.countPlacement(t.spans, s, retract, t.id)
+		s.placed = p
+		c.countPlacement(t.spans, s, add, t.id)
+	}
+
+	if s.counted != r {
+		c.countResult(s, retract)
+		s.counted = r
+		c.countResult(s, add)
+	}
+
+	if after := c.viewsOf(t.spans, s); after != before {
+		window := eventtime.WindowEnd(s.end)
+
+		c.requests.Observe(before, window, s.duration(), retract*s.weight, t.id)
+		c.requests.Observe(after, window, s.duration(), add*s.weight, t.id)
+	}
+}
+
+// viewsOf returns the row and the series that have the duration of a request. Other spans have none.
+func (c *Counter) viewsOf(spans []span, s *span) (views increments.Views) {
+	if s.placed.measures&(1<<summary.Duration) != 0 {
+		views.Row = c.summarySeries(spans, s, summary.Duration)
+	}
+
+	switch {
+	case !s.op.isRequest(), s.counted.isEmpty():
+	case s.counted.flags&isAuxiliary != 0:
+		views.Histograms[0] = c.durations(s)
+	default:
+		series := c.operationSeries(s.op, &s.counted)
+		views.Histograms = [...]*increments.Series{series.spans, series.instance}
+	}
+
+	return views
 }
 
 // recountDependents updates the traces that were counted before a fact or a linked producer was known.
@@ -190,6 +241,8 @@ func (c *Counter) recount(keys []uint64, since uint64) {
 // Flush ends a round. Its entries are numbered from lastSequence+1.
 func (c *Counter) Flush(lastSequence uint64) (changes Changes) {
 	c.countBusy()
+	c.requests.Flush(&c.sums, &c.summaries)
+
 	changes, c.changes = c.changes, Changes{Uncounted: Uncounted{}}
 	changes.Facts, c.facts.dirty = c.facts.dirty, make(map[uint64]*Fact)
 	changes.Entries = increments.AppendSummaries(c.sums.Flush(lastSequence), &c.summaries, lastSequence)

@@ -65,7 +65,7 @@ func (c *Counter) merge(t *trace, arrived []span) (changed bool) {
 			}
 
 			c.countSpan(earlier, retract)
-			c.countResult(earlier, retract)
+			c.revise(t, earlier, placement{}, result{})
 			*earlier = *s
 		default:
 			continue

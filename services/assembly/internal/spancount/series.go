@@ -150,19 +150,7 @@ func (c *Counter) countSpan(s *span, sign float64) {
 	window := eventtime.WindowEnd(s.end)
 	c.sums.Add(c.operationSeries(s.op, &result{}).resource, window, sign)
 	if !s.op.isRequest() {
-		c.countDuration(s, window, sign)
-	}
-}
-
-// countDuration counts s as a span and, if it is one, as a request. The series of a server or consumer
-// span depend on its result.
-func (c *Counter) countDuration(s *span, window int64, sign float64) {
-	series, weight := c.operationSeries(s.op, &s.counted), sign*s.weight
-	c.sums.Observe(c.durations(s), window, s.duration(), weight)
-	if series.instance != nil && s.counted.flags&isAuxiliary == 0 {
-		c.sums.Observe(series.instance, window, s.duration(), weight)
-		c.countVariance(s, sign, series.variance)
-		c.countLoad(s, sign, series.serviceLoad, series.operationLoad)
+		c.sums.Observe(c.durations(s), window, s.duration(), sign*s.weight)
 	}
 }
 
@@ -176,16 +164,18 @@ func (c *Counter) countVariance(s *span, sign float64, series *increments.Series
 // decimals of the metric store.
 func roundForCounter(v float64) float64 { return math.Round(v*0x1p9) * 0x1p-9 }
 
-// countResult adds or retracts s.counted.
+// countResult adds or retracts s.counted, apart from the series of viewsOf.
 func (c *Counter) countResult(s *span, sign float64) {
 	r := &s.counted
-	if r.edge == nil && r.flags == 0 {
+	if r.isEmpty() {
 		return
 	}
 
 	window, weight := eventtime.WindowEnd(s.end), sign*s.weight
-	if s.op.isRequest() { // has either hasSelf or isAuxiliary
-		c.countDuration(s, window, sign)
+	if s.op.isRequest() && r.flags&isAuxiliary == 0 {
+		series := c.operationSeries(s.op, r)
+		c.countVariance(s, sign, series.variance)
+		c.countLoad(s, sign, series.serviceLoad, series.operationLoad)
 	}
 	if r.flags&hasSelf != 0 {
 		c.sums.Observe(c.selfSeries(s.op, r), window, r.self, weight)

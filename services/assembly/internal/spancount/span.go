@@ -79,6 +79,9 @@ const (
 	startOfPlacements = endOfSpans | 1
 )
 
+// isEmpty reports whether r counts nothing.
+func (r *result) isEmpty() bool { return r.edge == nil && r.flags == 0 }
+
 func (r *result) marks() spanclass.Marks {
 	return spanclass.Marks(r.flags &^ failedWithoutStatus >> marksShift)
 }

@@ -255,46 +255,28 @@ func (g *graphBuilder) markOrigins() {
 	}
 }
 
-// summarize replaces the placements of the spans of t, and reports whether any changed.
-func (c *Counter) summarize(t *trace, placements []placement) (changed bool) {
-	for i := range t.spans {
-		if s := &t.spans[i]; s.placed != placements[i] {
-			c.countPlacement(t.spans, s, retract, t.id)
-			s.placed = placements[i]
-			c.countPlacement(t.spans, s, add, t.id)
-
-			changed = true
-		}
-	}
-
-	return changed
-}
-
 // retractPlacements must precede the replacement of a span, to which other placements may refer.
 func (c *Counter) retractPlacements(t *trace) {
 	for i := range t.spans {
-		c.countPlacement(t.spans, &t.spans[i], retract, t.id)
-		t.spans[i].placed = placement{}
+		c.revise(t, &t.spans[i], placement{}, t.spans[i].counted)
 	}
 }
 
+// countPlacement adds or retracts s.placed, apart from the row of viewsOf.
 func (c *Counter) countPlacement(spans []span, s *span, sign float64, trace id.Trace) {
 	p := &s.placed
 
 	for measure := summary.SelfTime; p.measures>>measure != 0; measure++ {
-		if p.measures&(1<<measure) == 0 {
+		if p.measures&(1<<measure) == 0 || measure == summary.Duration {
 			continue
 		}
 
-		at, nanos := s.end, p.selfNanos
-		if measure == summary.Duration {
-			nanos = s.duration()
-		}
+		at := s.end
 		if measure == summary.Stalled {
 			at = s.start + uint64(summary.StallTime)
 		}
 
-		c.summaries.Observe(c.summarySeries(spans, s, measure), eventtime.WindowEnd(at), nanos, sign*s.weight, trace)
+		c.summaries.Observe(c.summarySeries(spans, s, measure), eventtime.WindowEnd(at), p.selfNanos, sign*s.weight, trace)
 	}
 }
 
