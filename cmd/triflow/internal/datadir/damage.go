@@ -169,7 +169,10 @@ func (d *Dir) CountDamagedStores() int {
 func (d *Dir) MonitorDamage(ctx context.Context) error {
 	for range ctxtime.Ticks(ctx, damagePollInterval) {
 		d.ReportDamage()
-		d.trimQuarantine(d.quarantineLimitBytes())
+
+		if len(d.quarantineEntries()) > 0 {
+			d.trimQuarantine(d.quarantineLimitBytes())
+		}
 	}
 	return nil
 }
