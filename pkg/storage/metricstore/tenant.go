@@ -102,7 +102,7 @@ func (s *Store) tenantForWrite(name string) (*tenantStore, error) {
 func (s *Store) openTenant(name string) (t *tenantStore, err error) {
 	dir := filepath.Join(s.opts.Dir, tsdbDir, fmt.Sprintf("%.16x", sha256.Sum256([]byte(name))))
 	t = &tenantStore{
-		name: name, samples: newSampleDB(dir, s.opts, stripeSize(len(s.allTenants()), s.opts.Memory)),
+		name: name, samples: newSampleDB(dir, s.opts),
 		families: map[string]metadata.Metadata{}, descriptors: map[string]*translate.Descriptor{}, updates: UpdateLogs{},
 		activeDerived: map[uint64]activity{},
 	}

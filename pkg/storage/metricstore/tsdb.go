@@ -20,13 +20,15 @@ import (
 	"github.com/prometheus/prometheus/tsdb/wlog"
 	"github.com/prometheus/prometheus/util/compression"
 
-	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
 
 const (
 	maxBlockDuration = 31 * 24 * time.Hour
 	walDir           = "wal" // subdirectory of a TSDB
+	// stripeSize is the number of maps that index the series of a TSDB. The default of 16,384 suits
+	// concurrent writers, and its many small maps take 4 MiB when they are empty.
+	stripeSize = 256
 )
 
 var (
@@ -36,9 +38,8 @@ var (
 
 // sampleDB is the Prometheus TSDB of one tenant. It is opened and closed under Store.writeMu.
 type sampleDB struct {
-	dir     string
-	opts    Options
-	stripes int // see stripeSize
+	dir  string
+	opts Options
 
 	inUse sync.RWMutex            // read-locked by queriers and compaction
 	db    atomic.Pointer[tsdb.DB] // nil until the first sample
@@ -53,18 +54,8 @@ type sampleDB struct {
 	nextSegment atomic.Int64 // the first WAL segment that sync has not seen
 }
 
-// stripeSize returns the number of maps that index the series of a new tenant's TSDB. The default
-// halves the cost of appending to 100,000 series, because consecutive series are in adjacent small
-// maps. It takes about 4 MiB, so only the first tenants use it, and none under a small memory limit.
-func stripeSize(existingTenants int, memory *membudget.Budget) int {
-	if existingTenants < 4 && !hasSmallLimit(memory) {
-		return tsdb.DefaultStripeSize
-	}
-	return 1 << 8
-}
-
-func newSampleDB(dir string, o Options, stripes int) *sampleDB {
-	d := &sampleDB{dir: dir, opts: o, stripes: stripes}
+func newSampleDB(dir string, o Options) *sampleDB {
+	d := &sampleDB{dir: dir, opts: o}
 	d.maxBlockBytes.Store(o.MaxBytes)
 	d.lastAppend.Store(o.Now().UnixMilli())
 	return d
@@ -79,7 +70,7 @@ func (d *sampleDB) open() error {
 	o.WALSegmentSize = int(volume.LimitFileBytes(32 << 20))
 	o.MaxBlockChunkSegmentSize = volume.LimitFileBytes(8 << 20) // preallocated
 	o.HeadChunksWriteBufferSize = chunks.MinWriteBufferSize
-	o.StripeSize = d.stripes
+	o.StripeSize = stripeSize
 	o.NoLockfile = true // Pebble locks the store
 	// The TSDB's own maintenance panics on a full disk, so the store runs it after checking.
 	o.BlockReloadInterval = math.MaxInt64
