@@ -42,9 +42,9 @@ type StreamRef struct {
 	Resource unique.Handle[entity.Resolved]
 	Delta    bool // delta temporality
 
-	labels labels.Labels // of any of its series
 	// isOneSeries limits a read to the series of labels.
 	isOneSeries bool
+	labels      labels.Labels // of any of its series
 }
 
 // newStreamRef returns the stream of a series, or nil if its metric has no descriptor.
