@@ -23,7 +23,7 @@ const (
 // chunkWriter builds a chunk.
 type chunkWriter struct {
 	chunk chunk
-	last  int64
+	last  int64 // time of the last window, or 0
 }
 
 func (w *chunkWriter) reset() { *w = chunkWriter{chunk: w.chunk[:0]} }
@@ -113,11 +113,33 @@ func (c *cursor) skipBefore(at int64) (last int64, restBytes int, ok bool) {
 	return last, len(rest), true
 }
 
-func (c chunk) lastTime() int64 {
-	first := c.first()
-	last, _, _ := first.skipBefore(exhausted)
+// after returns the first window after a time. It does not read the chunk if there is none.
+func (w *chunkWriter) after(at int64) cursor {
+	if at >= w.last {
+		return cursor{at: exhausted}
+	}
 
-	return last
+	c := w.chunk.first()
+	c.skipThrough(at)
+
+	return c
+}
+
+// splitAt returns the windows before a time, and the first of the other windows. It does not read the
+// chunk if all windows are before that time.
+func (w *chunkWriter) splitAt(at int64) (before chunkWriter, rest cursor) {
+	if at > w.last {
+		return *w, cursor{at: exhausted}
+	}
+
+	rest = w.chunk.first()
+
+	last, restBytes, ok := rest.skipBefore(at)
+	if !ok {
+		return chunkWriter{chunk: w.chunk[:0]}, rest
+	}
+
+	return chunkWriter{chunk: w.chunk[:len(w.chunk)-restBytes], last: last}, rest
 }
 
 // merger adds chunks, reusing its buffers.
@@ -128,15 +150,12 @@ type merger struct {
 }
 
 // add adds the windows from b on to those of c, in place.
-func (m *merger) add(c chunk, b cursor) (chunk, error) {
-	m.tail.reset()
-
+func (m *merger) add(c *chunkWriter, b cursor) error {
 	// Most additions change only the end of c.
-	a, unchanged := c.first(), 0
-	if last, restBytes, ok := a.skipBefore(b.at); ok {
-		unchanged = len(c) - restBytes
-		m.tail.last = last
-	}
+	unchanged, a := c.splitAt(b.at)
+
+	m.tail.reset()
+	m.tail.last = unchanged.last
 
 	for a.at != exhausted || b.at != exhausted {
 		switch {
@@ -148,16 +167,20 @@ func (m *merger) add(c chunk, b cursor) (chunk, error) {
 			b.next()
 		default:
 			if err := m.appendSum(a.at, a.value, b.value); err != nil {
-				return c, err
+				return err
 			}
 			a.next()
 			b.next()
 		}
 	}
 	if a.rest.Failed || b.rest.Failed {
-		return c, ErrCorrupt
+		return ErrCorrupt
 	}
-	return append(c[:unchanged], m.tail.chunk...), nil
+
+	c.chunk = append(unchanged.chunk, m.tail.chunk...)
+	c.last = m.tail.last
+
+	return nil
 }
 
 func (m *merger) appendSum(at int64, x, y []byte) error {

@@ -94,8 +94,8 @@ func (r *Reader) searchLast(s Series, from, likelyAfter, to int64) (at int64, ok
 // newestWindow estimates the time of the newest window of a series, which may have been retracted.
 func (r *Reader) newestWindow(s *state) int64 {
 	switch {
-	case len(s.pending) > 0:
-		return s.pending.lastTime()
+	case len(s.pending.chunk) > 0:
+		return s.pending.last
 	case s.newest != notLoaded:
 		return s.newest
 	case len(s.partitions) == 0:

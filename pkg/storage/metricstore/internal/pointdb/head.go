@@ -46,9 +46,7 @@ type head struct {
 // overlaps reports whether the head has a window in p.
 func (h *head) overlaps(p partition) bool {
 	for _, e := range h.series {
-		c := e.pending.first()
-		c.skipThrough(p.start())
-		if c.at <= p.end() {
+		if e.pending.after(p.start()).at <= p.end() {
 			return true
 		}
 	}
@@ -115,7 +113,7 @@ func (t *Table) replayLog() error {
 
 // apply adds a committed log record to the head. now is the wall time of the write, or zero if the
 // record repeats earlier writes. The caller must hold t.mu.
-func (t *Table) apply(record []byte, now int64) (err error) {
+func (t *Table) apply(record []byte, now int64) error {
 	for range parts(record) {
 		t.head.parts++
 	}
@@ -133,15 +131,15 @@ func (t *Table) apply(record []byte, now int64) (err error) {
 			return ErrCorrupt
 		}
 
-		if len(e.pending) == 0 {
+		if len(e.pending.chunk) == 0 {
 			t.head.series = append(t.head.series, e)
 		}
 		e.extent.addWrite(windows.first().at)
 
 		if t.saveForReaders(e) {
-			e.pending = slices.Concat(e.pending, windows)[:len(e.pending)] // with room for the sum
+			e.pending.chunk = slices.Concat(e.pending.chunk, windows)[:len(e.pending.chunk)] // with room for the sum
 		}
-		if e.pending, err = t.head.merger.add(e.pending, windows.first()); err != nil {
+		if err := t.head.merger.add(&e.pending, windows.first()); err != nil {
 			return err
 		}
 		if now != 0 {
@@ -159,7 +157,7 @@ func (t *Table) saveForReaders(e *entry) (shared bool) {
 			continue
 		}
 		if r.saved == nil {
-			r.saved = map[*entry]chunk{}
+			r.saved = map[*entry]chunkWriter{}
 		}
 
 		r.saved[e] = e.pending
@@ -197,7 +195,7 @@ func (t *Table) checkpoint(activeAfter int64) error {
 	const keyAndRollupBytes = 160
 	sizeBytes := 0
 	for _, e := range h.series {
-		sizeBytes += len(e.pending) + keyAndRollupBytes
+		sizeBytes += len(e.pending.chunk) + keyAndRollupBytes
 	}
 
 	batch := t.db.NewIndexedBatchWithSize(sizeBytes)
@@ -215,7 +213,7 @@ func (t *Table) checkpoint(activeAfter int64) error {
 	for _, e := range h.series {
 		through := int64(MaxTime)
 		if e.writes.Last > activeAfter {
-			through = e.pending.lastTime() - headRetention
+			through = e.pending.last - headRetention
 		}
 		x.move(e, through)
 	}
@@ -240,7 +238,7 @@ type checkpointTxn struct {
 // move writes the pending windows of e up to a time to rows, and the later ones to the record.
 func (x *checkpointTxn) move(e *entry, through int64) {
 	c := x.changeRows(e)
-	pending := e.pending.first()
+	pending := e.pending.chunk.first()
 	for pending.at <= through {
 		end := IntervalEnd(pending.at, levelLength(1))
 		isLate := pending.at <= c.newest
@@ -249,10 +247,9 @@ func (x *checkpointTxn) move(e *entry, through int64) {
 			x.mergeStored(c, end)
 		}
 
-		last := x.run.chunk.lastTime()
 		x.buf = append(append(x.buf[:0], rowChunk), x.run.chunk...)
-		x.check(x.batch.Set(x.table.rowKey(0, c.id, last), x.buf, nil))
-		c.addRow(last)
+		x.check(x.batch.Set(x.table.rowKey(0, c.id, x.run.last), x.buf, nil))
+		c.addRow(x.run.last)
 	}
 
 	if pending.at != exhausted {
@@ -277,9 +274,7 @@ func (x *checkpointTxn) mergeStored(c *change, end int64) {
 			break
 		}
 
-		var err error
-		x.run.chunk, err = x.table.head.merger.add(x.run.chunk, firstOfRow(at, row))
-		x.check(err)
+		x.check(x.table.head.merger.add(&x.run, firstOfRow(at, row)))
 		x.check(x.batch.Delete(x.table.rowKey(0, c.id, at), nil))
 	}
 }
@@ -308,12 +303,12 @@ func (x *checkpointTxn) commit() error {
 	series := t.head.series
 	for _, e := range series {
 		e.newest = x.changes[e.id].newest
-		isOversized := cap(e.pending) > 4*len(e.pending)
+		isOversized := cap(e.pending.chunk) > 4*len(e.pending.chunk)
 		if t.saveForReaders(e) || isOversized {
-			e.pending = nil
+			e.pending.chunk = nil
 		}
 
-		e.pending = e.pending[:0]
+		e.pending.reset()
 	}
 
 	t.head = head{started: t.head.started, initialBytes: len(x.record)}
@@ -321,8 +316,8 @@ func (x *checkpointTxn) commit() error {
 	t.head.addedBytes = 0
 
 	for _, e := range series {
-		if len(e.pending) == 0 {
-			e.pending = nil
+		if len(e.pending.chunk) == 0 {
+			e.pending.chunk = nil
 		}
 	}
 	return err

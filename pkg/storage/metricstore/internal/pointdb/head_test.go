@@ -48,7 +48,7 @@ func TestUncompressedLogCanBeContinued(t *testing.T) {
 
 	e := table.Select(nil)[0].entry
 	require.NoError(t, table.db.DeleteRange(table.logKey(0), table.logKey(1), nil))
-	require.NoError(t, table.db.Set(table.logKey(0), appendRun(nil, e.id, e.pending), nil))
+	require.NoError(t, table.db.Set(table.logKey(0), appendRun(nil, e.id, e.pending.chunk), nil))
 
 	for want := 1.0; want <= 3; want++ {
 		reopened, err := Open(table.db, table.prefix)
@@ -111,14 +111,14 @@ func TestHeadHoldsOnlyRecentWindowsOfActiveSeries(t *testing.T) {
 		require.LessOrEqual(t, len(table.head.series), 2*pods)
 
 		for _, e := range table.head.series {
-			require.Greater(t, e.pending.first().at, now-maxLogAge-2*headRetention)
+			require.Greater(t, e.pending.chunk.first().at, now-maxLogAge-2*headRetention)
 		}
 	}
 
 	require.NoError(t, table.Checkpoint(2*hour))
 
 	for _, e := range table.byID {
-		require.Nil(t, e.pending)
+		require.Nil(t, e.pending.chunk)
 	}
 }
 

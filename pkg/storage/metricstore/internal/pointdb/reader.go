@@ -30,7 +30,7 @@ type Reader struct {
 	mayClone bool
 	// saved holds the pending windows of the series that have changed since the snapshot. It is guarded
 	// by Table.mu.
-	saved   map[*entry]chunk
+	saved   map[*entry]chunkWriter
 	input   codec.Reader
 	scratch [2]histogram.FloatHistogram
 	err     error
@@ -105,13 +105,13 @@ func (r *Reader) read(s Series, from, to, step int64, decode decoder, yield func
 	from, to = min(max(from, -1), MaxTime), min(to, MaxTime)
 
 	current, cached := r.stateOf(s.entry)
-	if cached.excludes(from, to) {
+
+	isIdle := from >= current.newest && from >= current.pending.last
+	if isIdle || cached.excludes(from, to) {
 		return
 	}
 
-	w := walker{Reader: r, state: current, decode: decode}
-	w.head = w.pending.first()
-	w.head.skipThrough(from)
+	w := walker{Reader: r, state: current, head: current.pending.after(from), decode: decode}
 
 	var level byte
 	for w.kind != kindSample && level < topLevel {

@@ -57,7 +57,7 @@ type state struct {
 	kind       kind
 	partitions []partition // sorted; replaced instead of modified
 	newest     int64       // time of the newest point in a row
-	pending    chunk       // the increments in the head
+	pending    chunkWriter // the increments in the head
 }
 
 // postings lists the series of one metric by label. The zero Label lists all of them.

@@ -177,7 +177,7 @@ func (x *Txn) change(e *entry) *change {
 	c := x.changes[e.id]
 	if c == nil {
 		c = &change{state: e.state, entry: e}
-		c.pending = nil
+		c.pending = chunkWriter{}
 		x.changes[e.id] = c
 	}
 	return c
