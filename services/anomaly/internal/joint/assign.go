@@ -16,26 +16,18 @@ const (
 // columnID holds the hashes of a series and of its name. It is zero for a free column.
 type columnID struct{ Series, Name uint64 }
 
-// column returns the column of a series, or nil if there is none.
-func (e *entity) column(series Series) *column {
-	seriesID := series.ID()
-	i := e.findColumn(seriesID)
-	if i < 0 {
-		name := series.Name()
-		if name == e.rejectedName {
-			return nil
-		}
-
-		i = e.assign(columnID{seriesID, xxhash.Sum64String(name)})
-		if i < 0 {
-			e.rejectedName = name
-			return nil
-		}
+// admit returns the index of the column for a series that has none, or -1.
+func (e *entity) admit(seriesID uint64, name string) int {
+	if name == e.rejectedName {
+		return -1
 	}
 
-	c := &e.columns[i]
-	c.series = series
-	return c
+	i := e.assign(columnID{seriesID, xxhash.Sum64String(name)})
+	if i < 0 {
+		e.rejectedName = name
+	}
+
+	return i
 }
 
 // findColumn returns the index of the column that is assigned to a series, or -1.

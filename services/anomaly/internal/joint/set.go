@@ -21,7 +21,7 @@ const (
 	maxModels = 256
 )
 
-// Series is a series of a resource.
+// Series is a series of a resource. Its values must be comparable.
 type Series interface {
 	// ID is unique within the resource and stable over restarts.
 	ID() uint64
@@ -69,11 +69,21 @@ func New(opts Options) *Set {
 
 // Add buffers points of a series and retains the series. It ignores the points of rows that have been
 // evaluated. Call Flush after the series of a request.
-func (s *Set) Add(tenant string, resource uint64, series Series, points []detect.Point, now int64) {
+func (s *Set) Add[S Series](tenant string, resource uint64, series S, points []detect.Point, now int64) {
 	e := s.entity(entityKey{resource, tenant}, now)
-	c := e.column(series)
-	if c == nil {
+
+	i := e.findColumn(series.ID())
+	if i < 0 {
+		i = e.admit(series.ID(), series.Name())
+	}
+	if i < 0 {
 		return
+	}
+
+	// The assignment allocates, so an equal series is kept.
+	c := &e.columns[i]
+	if c.series != Series(series) {
+		c.series = series
 	}
 
 	for _, p := range points {
