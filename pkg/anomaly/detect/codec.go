@@ -15,6 +15,7 @@ type codec struct {
 	position          uint
 	decoding, invalid bool
 	fixedWidth        bool // decodes fixedWidthVersion
+	compact           bool // uses compactVersion
 	buffer            [bufferBytes + 8]byte
 }
 

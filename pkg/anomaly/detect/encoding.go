@@ -10,17 +10,27 @@ const (
 	encodingVersion = 6
 	// fixedWidthVersion has the same fields, but stores each of them in full. It is only read.
 	fixedWidthVersion = 5
+	// compactVersion omits the tails of a series that has never varied. It is not stored durably.
+	compactVersion = 0x80 | encodingVersion
 	// MaxEncodedBytes is an upper bound on the output of AppendBinary.
 	MaxEncodedBytes = 2700
 )
 
 // AppendBinary appends the state of the series, excluding its options, to b. It never fails. A quiet
 // series takes about 500 bytes, and 1,100 more with its daily and weekly profiles; see Trim.
-func (s *Series) AppendBinary(b []byte) ([]byte, error) {
+func (s *Series) AppendBinary(b []byte) ([]byte, error) { return s.encode(b, encodingVersion), nil }
+
+// AppendCompact is like AppendBinary, but a constant series takes about 200 bytes less. Only the same release
+// can read the result.
+func (s *Series) AppendCompact(b []byte) []byte { return s.encode(b, compactVersion) }
+
+func (s *Series) encode(b []byte, version byte) []byte {
 	var c codec
+	c.compact = version == compactVersion
 	s.walk(&c)
-	b = append(b, encodingVersion, byte(s.kind))
-	return append(b, c.buffer[:c.position]...), nil
+
+	b = append(b, version, byte(s.kind))
+	return append(b, c.buffer[:c.position]...)
 }
 
 // UnmarshalBinary replaces the state with that of a series of the same kind, and reuses its memory.
@@ -29,7 +39,7 @@ func (s *Series) UnmarshalBinary(data []byte) error {
 	if len(data) < 2 || Kind(data[1]) != s.kind {
 		return errors.New("detector state has a different series kind")
 	}
-	if data[0] != encodingVersion && data[0] != fixedWidthVersion {
+	if data[0] != encodingVersion && data[0] != compactVersion && data[0] != fixedWidthVersion {
 		return errors.New("detector state has an unknown version")
 	}
 
@@ -40,6 +50,7 @@ func (s *Series) UnmarshalBinary(data []byte) error {
 	var c codec
 	c.decoding = true
 	c.fixedWidth = data[0] == fixedWidthVersion
+	c.compact = data[0] == compactVersion
 	fields := data[2:]
 	copy(c.buffer[:], fields)
 
@@ -199,6 +210,10 @@ func (s *statistics) walk(c *codec) {
 	c.average(&s.usualRough)
 	c.count(&s.blocks)
 	c.count(&s.blockPoints)
+
+	if c.compact && !c.optional(s.tails != [statisticCount][2]tail{}) {
+		return
+	}
 
 	for i := range s.tails {
 		c.tail(&s.tails[i][0])

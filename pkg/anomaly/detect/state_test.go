@@ -79,6 +79,46 @@ func TestTrimmedSeriesGivesSameResults(t *testing.T) {
 	})
 }
 
+// The compact series is decoded into memory that a series with tails has used.
+func TestCompactSeriesGivesSameResults(t *testing.T) {
+	varying := newStream(Gauge, 30)
+	varying.feed(100, stationary)
+	other := encode(varying.Series)
+
+	rapid.Check(t, func(t *rapid.T) {
+		want, got := New(Gauge, DefaultOptions()), New(Gauge, DefaultOptions())
+		var p Point
+
+		for range 6 {
+			p.Value = rapid.SampledFrom([]float64{0, 1, -7.3, 4e8}).Draw(t, "value")
+
+			for range rapid.IntRange(1, 60).Draw(t, "points") {
+				p.At += 30e9
+				require.Equal(t, want.Add(p), got.Add(p))
+
+				data := got.AppendCompact(nil)
+				require.NoError(t, got.UnmarshalBinary(other))
+				require.NoError(t, got.UnmarshalBinary(data))
+			}
+		}
+
+		require.Equal(t, encode(want), encode(got))
+	})
+}
+
+func TestCompactEncodingOmitsTailsOfConstantSeries(t *testing.T) {
+	const tailBytes, flagBytes = 210, 1
+
+	for _, value := range []float64{0, 1, 0.3, 4e8} {
+		s := New(Untyped, DefaultOptions())
+		for i := range int64(1000) {
+			s.Add(Point{At: (i + 1) * 30e9, Value: value})
+		}
+
+		require.Len(t, s.AppendCompact(nil), len(encode(s))-tailBytes+flagBytes, "value %v", value)
+	}
+}
+
 func TestLargestStateFitsMaxEncodedBytes(t *testing.T) {
 	s := New(Ratio, Options{Silence: true})
 	s.forecaster.first = new([warmUpPoints]float64)

@@ -21,7 +21,7 @@ const (
 // CanPack reports whether t has no anomalies.
 func (t *Track) CanPack() bool { return len(t.state.Anomalies) == 0 }
 
-// AppendPacked appends the argument of Unpack to b. It requires CanPack. The result has 500 to 750
+// AppendPacked appends the argument of Unpack to b. It requires CanPack. The result has 250 to 750
 // bytes and refers to a record in the storage, so it is valid until t or an unpacked copy changes.
 func (t *Track) AppendPacked(b []byte) []byte {
 	if d := t.detector; d != nil && d.CanTrim() && t.storeDetector() {
@@ -31,7 +31,7 @@ func (t *Track) AppendPacked(b []byte) []byte {
 
 	b = t.appendPositions(b)
 	if t.detector != nil {
-		b, _ = t.detector.AppendBinary(b) // never fails
+		b = t.detector.AppendCompact(b)
 	}
 	return b
 }
