@@ -37,20 +37,19 @@ func (r Report) position(frontier int64) int64 {
 // sender is one instance of a service.
 type sender struct {
 	instance  string
-	reports   []Report // by receive time; never empty
+	last      Report
+	earlier   []Report // by receive time
 	intervals [4]int64 // between the last reports
 	anchor    Report   // first report with the current delay
 	first     Report
 }
 
 func newSender(instance string, r Report) *sender {
-	return &sender{instance: instance, reports: []Report{r}, anchor: r, first: r}
+	return &sender{instance: instance, last: r, anchor: r, first: r}
 }
 
-func (s *sender) last() Report { return s.reports[len(s.reports)-1] }
-
 func (s *sender) add(r Report) {
-	last := s.last()
+	last := s.last
 	if r.Received < last.Received {
 		return
 	}
@@ -66,12 +65,21 @@ func (s *sender) add(r Report) {
 
 	copy(s.intervals[1:], s.intervals[:])
 	s.intervals[0] = r.Received - last.Received
-	s.reports = append(s.reports[:min(len(s.reports), maxReports-1)], r)
+
+	if len(s.earlier) < maxReports-1 {
+		s.earlier = append(s.earlier, last)
+	}
+
+	s.last = r
 }
 
 // asOf returns the last report received up to the given time.
 func (s *sender) asOf(received int64) (Report, bool) {
-	for _, r := range slices.Backward(s.reports) {
+	if s.last.Received <= received {
+		return s.last, true
+	}
+
+	for _, r := range slices.Backward(s.earlier) {
 		if r.Received <= received {
 			return r, true
 		}
@@ -81,12 +89,17 @@ func (s *sender) asOf(received int64) (Report, bool) {
 
 // trim removes the reports that asOf does not need from the given time on.
 func (s *sender) trim(received int64) {
+	if s.last.Received <= received {
+		s.earlier = s.earlier[:0]
+		return
+	}
+
 	n := 0
-	for n+1 < len(s.reports) && s.reports[n+1].Received <= received {
+	for n+1 < len(s.earlier) && s.earlier[n+1].Received <= received {
 		n++
 	}
 
-	s.reports = slices.Delete(s.reports, 0, n)
+	s.earlier = slices.Delete(s.earlier, 0, n)
 }
 
 // silenceTimeout returns the time without data after which the sender is silent.
@@ -95,4 +108,4 @@ func (s *sender) silenceTimeout() int64 {
 }
 
 // realTime reports whether the sender has a constant delay, unlike a recording at full speed.
-func (s *sender) realTime() bool { return s.last().Received-s.anchor.Received >= minSilence }
+func (s *sender) realTime() bool { return s.last.Received-s.anchor.Received >= minSilence }

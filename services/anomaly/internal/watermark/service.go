@@ -137,7 +137,7 @@ func prefer(all []replica, ok func(replica) bool) []replica {
 func (s *service) newest() *sender {
 	newest := s.senders[0]
 	for _, sender := range s.senders[1:] {
-		if sender.last().Received > newest.last().Received {
+		if sender.last.Received > newest.last.Received {
 			newest = sender
 		}
 	}
@@ -148,7 +148,7 @@ func (s *service) newest() *sender {
 func (s *service) removeIdle(before int64) {
 	newest := s.newest()
 	s.senders = slices.DeleteFunc(s.senders, func(sender *sender) bool {
-		isIdle := sender != newest && sender.last().Received < before
+		isIdle := sender != newest && sender.last.Received < before
 		if isIdle {
 			delete(s.byInstance, sender.instance)
 		}

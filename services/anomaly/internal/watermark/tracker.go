@@ -74,8 +74,8 @@ func (t *Tracker) Checkpoint() Checkpoint {
 	for key, s := range t.services {
 		newest := s.newest()
 		for _, sender := range s.senders {
-			if offset := sender.last().delay() - newest.last().delay(); sender == newest || max(offset, -offset) > maxDelay {
-				c.Senders = append(c.Senders, SenderCheckpoint{key, sender.instance, sender.last()})
+			if offset := sender.last.delay() - newest.last.delay(); sender == newest || max(offset, -offset) > maxDelay {
+				c.Senders = append(c.Senders, SenderCheckpoint{key, sender.instance, sender.last})
 			}
 		}
 	}
@@ -228,7 +228,7 @@ func (t *Tracker) Compute(now int64) Watermarks {
 		}
 
 		s.removeIdle(frontier - senderTTL)
-		if frontier-s.newest().last().Received > serviceTTL {
+		if frontier-s.newest().last.Received > serviceTTL {
 			delete(t.services, key)
 		}
 	}

@@ -42,9 +42,9 @@ func (s Intervals) With(added Interval) (union Intervals) {
 func (s *service) unaligned(frontier int64) (out Intervals) {
 	delays := make([]int64, 0, typicalReplicas)
 	changes := make([]int64, 0, typicalReplicas)
-	newest := s.newest().last()
+	newest := s.newest().last
 	for _, sender := range s.senders {
-		first, last, delay := sender.first, sender.last(), sender.anchor.delay()
+		first, last, delay := sender.first, sender.last, sender.anchor.delay()
 		if !sender.realTime() || frontier-last.Received > changePeriod || delay > maxLateness {
 			continue
 		}
