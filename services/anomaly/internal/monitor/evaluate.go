@@ -45,15 +45,15 @@ func (m *Monitor) Evaluate(ctx context.Context) (more bool, err error) {
 // dueGroups updates the watermarks and returns the groups that have completed a window or were last
 // evaluated a step ago.
 func (m *Monitor) dueGroups(now int64) (due []*group) {
-	current := m.watermarks.Compute(now)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	m.current = current
+	m.current = m.watermarks.Compute(now, m.current.Services)
+
 	for key, g := range m.groups {
-		_, hasSenders := current.Services[key]
+		_, hasSenders := m.current.Services[key]
 		if hasSenders || now-g.createdAt >= progressWait {
-			g.setMarks(current.Of(key), now)
+			g.setMarks(m.current.Of(key), now)
 			m.closeWindows(g)
 		}
 		if g.closed > g.Evaluated || now-g.evaluatedAt >= step {

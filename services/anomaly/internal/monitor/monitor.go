@@ -130,6 +130,7 @@ func New(opts Options) (*Monitor, error) {
 		unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
 		merges: map[string]map[string]string{}, streams: map[string]*seqmap.Map[stream]{}, unread: map[*stream]bool{},
 	}
+	m.current.Services = map[watermark.Key]watermark.Marks{}
 	m.workspace = track.NewWorkspace(opts.Anomalies.Scratch())
 	m.compressor = newCheckpointCompressor()
 	m.completed = make(chan struct{}, 1)

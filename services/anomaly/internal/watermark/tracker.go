@@ -212,13 +212,16 @@ func (t *Tracker) computeTenants(now int64) (w Watermarks, frontiers map[handoff
 	return w, frontiers, lowest
 }
 
-// Compute returns the current watermarks and removes idle senders.
-func (t *Tracker) Compute(now int64) Watermarks {
+// Compute returns the current watermarks and removes idle senders. It overwrites services, which
+// must not be nil, and returns it as Watermarks.Services.
+func (t *Tracker) Compute(now int64, services map[Key]Marks) Watermarks {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	w, frontiers, lowest := t.computeTenants(now)
-	w.Services = make(map[Key]Marks, len(t.services))
+
+	clear(services)
+	w.Services = services
 
 	for key, s := range t.services {
 		frontier := frontiers[key.Signal]

@@ -49,7 +49,7 @@ func (c *cluster) wait(seconds int) (w Watermarks) {
 			c.tracker.AddProgress(c.now, &c.progress)
 		}
 
-		c.progress.Senders, w = nil, c.tracker.Compute(c.now)
+		c.progress.Senders, w = nil, c.tracker.Compute(c.now, map[Key]Marks{})
 	}
 	return w
 }
@@ -151,5 +151,5 @@ func TestEndOfInputCompletesTheLatestTelemetry(t *testing.T) {
 	require.Less(t, c.wait(1).Of(key("cart")).Complete, recorded)
 
 	c.tracker.EndInput()
-	require.Equal(t, recorded, c.tracker.Compute(c.now).Of(key("cart")).Complete)
+	require.Equal(t, recorded, c.tracker.Compute(c.now, map[Key]Marks{}).Of(key("cart")).Complete)
 }
