@@ -26,8 +26,8 @@ var (
 // Owner returns the signal and the service whose timestamps a stored series uses, or false if
 // nothing is derived from it. An edge belongs to its client, unless that is not a service.
 // label returns the value of one of its labels.
-func Owner(label func(name string) string) (signal handoffv1.Signal, serviceID string, ok bool) {
-	switch name := label("__name__"); {
+func Owner(name string, label func(name string) string) (signal handoffv1.Signal, serviceID string, ok bool) {
+	switch {
 	case name == logRecords:
 		return handoffv1.Signal_SIGNAL_LOGS, label(spanseries.Service), true
 	case slices.Contains(serviceInputs, name):

@@ -38,7 +38,9 @@ func (m *Monitor) StageIncrements(tenant string, in *anomalyv1.AddIncrementsRequ
 
 func (m *Monitor) stageSeries(tenant string, s *anomalyv1.SeriesUpdate, now int64) (added bool) {
 	label := func(name string) string { return labelcodec.Get(s.GetLabels(), name) }
-	signal, service, ok := derive.Owner(label)
+	name := label("__name__")
+
+	signal, service, ok := derive.Owner(name, label)
 	if !ok || len(s.GetIncrements()) == 0 {
 		return false
 	}
@@ -51,7 +53,7 @@ func (m *Monitor) stageSeries(tenant string, s *anomalyv1.SeriesUpdate, now int6
 
 	g.updatedAt = now
 	complete := m.current.Of(g.Key).Complete
-	countsArrivals := derive.CountsArrivals(label("__name__"))
+	countsArrivals := derive.CountsArrivals(name)
 	for _, inc := range s.GetIncrements() {
 		at := inc.GetTime() * millisecond
 		if at <= 0 {
