@@ -38,6 +38,10 @@ func (m *Monitor) applyMerges() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
+	if len(m.merges) == 0 {
+		return
+	}
+
 	for _, g := range m.groups {
 		merges := m.merges[g.Tenant]
 		if g.Signal != logs || merges == nil {
