@@ -186,6 +186,36 @@ func TestDeliveryResumesInOrderAfterRestart(t *testing.T) {
 	})
 }
 
+// storedEvents returns the number of events of the default tenant whose text is stored.
+func (f *fixture) storedEvents() int {
+	rows, _, err := f.table.List(tenant.Default, "", maxEvents, func(r row) bool { return len(r.GetValue()) > 0 })
+	require.NoError(f.t, err)
+
+	return len(rows)
+}
+
+func TestEventIsStoredOnlyUntilEveryReceiverHasIt(t *testing.T) {
+	withNotifier(t, Config{Webhook: URLs{"http://hook", "http://dead"}}, func(t *testing.T, f *fixture) {
+		f.observe(tenant.Default, 1)
+		f.expect("hook", "opened.*i1")
+		require.Equal(t, 1, f.storedEvents())
+
+		f.cfg.Webhook = URLs{"http://hook"}
+		f.restart()
+		f.observe(tenant.Default, 2)
+		f.expect("hook", "opened.*i2")
+		require.Zero(t, f.storedEvents())
+
+		f.cfg.Webhook = nil
+		f.restart()
+		f.observe(tenant.Default, 3)
+		require.Zero(t, f.storedEvents(), "without a receiver")
+
+		f.restart()
+		require.Equal(t, []string{tenant.Default}, f.Tenants())
+	})
+}
+
 func TestReceiverGetsOnlyTheDefaultTenantUnlessItNamesOthers(t *testing.T) {
 	withNotifier(t, Config{Webhook: URLs{"http://hook"}}, func(t *testing.T, f *fixture) {
 		f.observe("acme", 1)

@@ -20,7 +20,7 @@ import (
 // maxEvents is the length of a tenant's event log. A receiver that lags further loses the oldest.
 const maxEvents = 1000
 
-// row is an event.Event in JSON.
+// row is an event.Event in JSON. It is empty once no receiver needs the event.
 type row = *wrapperspb.BytesValue
 
 func rowID(sequence int64) string { return fmt.Sprintf("%016x", sequence) }
@@ -30,6 +30,8 @@ type checkpoint struct {
 	State relay.State
 	// Next is the sequence number of the next event.
 	Next int64
+	// Erased is the sequence number of the first event whose row is not empty.
+	Erased int64 `json:",omitempty"`
 	// Cursors has the first undelivered event of each receiver of incidents other than an Alertmanager.
 	Cursors map[string]int64
 	// Subscriptions has the same keys as Cursors.
@@ -149,7 +151,6 @@ func (o *outbox) update(snapshot relay.Snapshot, now time.Time) error {
 		return err
 	}
 
-	o.current = next
 	o.version++
 	return nil
 }
@@ -275,7 +276,21 @@ func (o *outbox) pruneSubscriptions(name string) {
 	}
 }
 
-func (o *outbox) commit(rows map[string]row, c checkpoint) error {
+// commit stores new events and a checkpoint, which becomes the current one. The caller must hold o.mu.
+func (o *outbox) commit(events map[string]row, c checkpoint) error {
+	needed := c.Next
+	for _, cursor := range c.Cursors {
+		needed = min(needed, cursor)
+	}
+
+	rows := map[string]row{}
+	maps.Copy(rows, events)
+
+	// Events quote telemetry, which must not outlive its deletion. The rows remain, because they list the tenant.
+	for c.Erased = max(c.Erased, c.Next-maxEvents); c.Erased < needed; c.Erased++ {
+		rows[rowID(c.Erased)] = wrapperspb.Bytes(nil)
+	}
+
 	data, err := json.Marshal(c)
 	if err == nil {
 		err = o.table.Commit(o.tenant, rows, data)
@@ -283,6 +298,9 @@ func (o *outbox) commit(rows map[string]row, c checkpoint) error {
 	if err != nil {
 		return fmt.Errorf("store notifications: %w", err)
 	}
+
+	o.current = c
+
 	return nil
 }
 
