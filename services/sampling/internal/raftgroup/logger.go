@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -35,5 +36,5 @@ func (s logSink) Accept(name string, level hclog.Level, msg string, args ...any)
 
 func isClosedError(arg any) bool {
 	err, ok := arg.(error)
-	return ok && errors.Is(err, net.ErrClosed)
+	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe))
 }
