@@ -366,7 +366,7 @@ func (in *reading) checkCoverage(stored summary.Ranges) error {
 			continue
 		}
 		if s.Signal != entity.Metrics {
-			return status.Error(codes.NotFound, "the spans and logs of the period have no summaries; these have expired, or an older version stored the period")
+			return status.Error(codes.NotFound, "the spans and logs of the period have no summaries; these have expired or were deleted, or an older version stored the period")
 		}
 
 		hasTelemetry = true
