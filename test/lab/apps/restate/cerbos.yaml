@@ -1,0 +1,10 @@
+server:
+  grpcListenAddr: ${ADDRESS}:3593
+  httpListenAddr: ${ADDRESS}:3592
+  requestLimits:
+    maxResourcesPerRequest: ${MAX_RESOURCES}
+storage:
+  driver: disk
+  disk: {directory: /srv/app/policies, watchForChanges: true}
+# This disables Cerbos's usage reports, not OpenTelemetry.
+telemetry: {disabled: true}
