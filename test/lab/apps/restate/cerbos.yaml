@@ -1,5 +1,6 @@
 server:
-  grpcListenAddr: ${ADDRESS}:3593
+  # The HTTP gateway of Cerbos accepts only a loopback address for this port. Otherwise it reconnects without a pause.
+  grpcListenAddr: 0.0.0.0:3593
   httpListenAddr: ${ADDRESS}:3592
   requestLimits:
     maxResourcesPerRequest: ${MAX_RESOURCES}
