@@ -135,7 +135,7 @@ events:
   - name: heap-leak
     entities: &ledger [ledger, "ledger:9080"]
     kinds: [memory, bad_deploy, down]
-    description: A release of ledger keeps a statement of 4 MB for each read of a balance, until Node.js runs out of heap and exits.
+    description: A release of ledger keeps a statement of 6 MB for each read of a balance, until Node.js runs out of heap and exits.
     fix: Roll back ledger.
     source: https://github.com/google/wikiloop-doublecheck/issues/443
     inject: deploy ledger VERSION=1.1.0

@@ -13,7 +13,7 @@ async function credit(ctx, { cents, time }) {
 
 /** @type {(ctx: restate.ObjectSharedContext) => Promise<number>} */
 async function balance(ctx) {
-  if (VERSION === "1.1.0") statements.push(new Array(500_000).fill(0.5));
+  if (VERSION === "1.1.0") statements.push(new Array(750_000).fill(0.5));
   return (await ctx.get("cents")) ?? 0;
 }
 
