@@ -50,7 +50,7 @@ processes:
       exec traefik --global.checkNewVersion=false --providers.file.filename=/srv/app/traefik.yaml --log.level=INFO --log.noColor \
         --entryPoints.https.address=$ADDRESS:$PORT --entryPoints.https.transport.lifeCycle.graceTimeOut=1s \
         --entryPoints.https.transport.respondingTimeouts.writeTimeout=$WRITE_TIMEOUT \
-        --tracing.otlp.http.endpoint=http://collector:4318/v1/traces \
+        --tracing.otlp.http.endpoint=http://collector:4318/v1/traces --tracing.sampleRate=0.5 \
         --metrics.otlp.http.endpoint=http://collector:4318/v1/metrics --metrics.otlp.pushInterval=60s
   - name: controller-manager
     port: 10257

@@ -43,9 +43,9 @@ export function setup() {
 }
 
 export default mix({
-  "roll-out": [20, rollOut],
+  "roll-out": [10, rollOut],
   "change-settings": [20, changeSettings],
   "watch-settings": [20, watchSettings],
-  "read-secret": [25, ({ shop }) => call(shop, "GET", `${CORE}/secrets/database`)],
-  "list-pods": [15, ({ shop }) => call(shop, "GET", `${CORE}/pods`)],
+  "read-secret": [30, ({ shop }) => call(shop, "GET", `${CORE}/secrets/database`)],
+  "list-pods": [20, ({ shop }) => call(shop, "GET", `${CORE}/pods`)],
 });
