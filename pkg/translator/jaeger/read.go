@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -28,10 +29,15 @@ func Read(text []byte) (*tracev1.TracesData, error) {
 
 	out := new(tracev1.TracesData)
 	for _, t := range traces {
-		r := reader{out: out, processes: t.Processes, resources: make(map[string]*tracev1.ResourceSpans), scopes: make(map[scopeKey]*tracev1.ScopeSpans)}
+		r := reader{out: out, processes: map[string]Process{}, resources: map[string]*tracev1.ResourceSpans{}, scopes: map[scopeKey]*tracev1.ScopeSpans{}}
+		maps.Copy(r.processes, t.Processes)
+
 		for i := range t.Spans {
-			span, scope := t.Spans[i].otlp()
-			scope.process = t.Spans[i].ProcessID
+			s := &t.Spans[i]
+			process := r.processOf(s)
+
+			span, scope := s.otlp()
+			scope.process = process
 			in := r.scope(scope)
 			in.Spans = append(in.Spans, span)
 		}
@@ -48,6 +54,52 @@ type reader struct {
 }
 
 type scopeKey struct{ process, name, version string }
+
+// resourcePrefixes begin the keys of the resource attributes that identify a sender.
+var resourcePrefixes = []string{"service.", "deployment.", "host.", "container.", "process.", "k8s.", "cloud.", "vcs.", "telemetry."}
+
+// processOf returns the key of the process of a span in r.processes.
+//
+// A Zipkin exporter copies the resource to the tags of each span, and Jaeger leaves it there. processOf moves such tags to a
+// process of their own. The tags of other spans may describe a peer, and remain.
+func (r *reader) processOf(s *Span) string {
+	process := r.processes[s.ProcessID]
+	if !slices.ContainsFunc(s.Tags, isOnlyOfResources) || slices.ContainsFunc(process.Tags, isOnlyOfResources) {
+		return s.ProcessID
+	}
+
+	var own, moved []Tag
+
+	for _, t := range s.Tags {
+		switch {
+		case !slices.ContainsFunc(resourcePrefixes, func(prefix string) bool { return strings.HasPrefix(t.Key, prefix) }):
+			own = append(own, t)
+		case t.Key == "service.name", slices.ContainsFunc(process.Tags, func(known Tag) bool { return known.Key == t.Key }):
+			own = append(own, t) // the process takes precedence
+		default:
+			moved = append(moved, t)
+		}
+	}
+
+	// The order of tags varies between spans.
+	slices.SortFunc(moved, func(a, b Tag) int { return strings.Compare(a.Key, b.Key) })
+
+	key := strconv.Quote(s.ProcessID)
+	for _, t := range moved {
+		key += strconv.Quote(t.Key) + strconv.Quote(t.Text())
+	}
+
+	process.Tags = slices.Concat(process.Tags, moved)
+	r.processes[key] = process
+	s.Tags = own
+
+	return key
+}
+
+// isOnlyOfResources reports whether a tag shows that the tags around it include a resource.
+func isOnlyOfResources(t Tag) bool {
+	return t.Key == "telemetry.sdk.name" || t.Key == "service.version" || t.Key == "service.instance.id"
+}
 
 func (r *reader) scope(s scopeKey) *tracev1.ScopeSpans {
 	if known := r.scopes[s]; known != nil {
