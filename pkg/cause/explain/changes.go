@@ -136,7 +136,7 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 	case delay < -precision:
 		return fmt.Sprintf("The fault began %s before this change.", -delay), 0
 	case delay > maxChangeDelay+precision:
-		return fmt.Sprintf("The fault began only %s after this change.", delay), 0
+		return fmt.Sprintf("The fault did not begin until %s after this change.", delay), 0
 	case c.Measured[next.Entity] && !isHarmed:
 		return "The metrics of the requests to " + name + " show no fault.", 0
 	case c.isRollback(next) && !isHarmed:
