@@ -70,8 +70,14 @@ func (c *cluster) fixPartly(t *testing.T, s scenario) {
 func (c *cluster) checkFacts(t *testing.T, s scenario, i *diagnosisv1.Incident) {
 	i = c.details(t, i)
 
+	// One incident covers both twins, and its impact is in the namespace with more harm.
+	harmed := []string{s.name}
+	if s.hasTwin {
+		harmed = append(harmed, s.twin().name)
+	}
+
 	if i.GetImpact().GetServiceId() != "" {
-		assert.Equal(t, s.name, i.GetImpact().GetNamespace())
+		assert.Contains(t, harmed, i.GetImpact().GetNamespace())
 	}
 
 	for _, f := range i.GetDifference().GetFacts() {
