@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -29,6 +30,8 @@ const (
 // concurrent use.
 type client struct {
 	http *http.Client
+	// token is sent to the API, unless it is empty. It must not change during calls.
+	token string
 
 	mu                  sync.Mutex // guards the fields below
 	ingestion, gateways []string
@@ -65,6 +68,9 @@ func (c *client) do(ctx context.Context, method, url, tenant, contentType string
 	}
 	if tenant != "" {
 		request.Header.Set("X-Scope-OrgID", tenant)
+	}
+	if c.token != "" && strings.HasPrefix(request.URL.Path, "/api/") {
+		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	if contentType != "" {
 		request.Header.Set("Content-Type", contentType)

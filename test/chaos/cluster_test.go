@@ -97,8 +97,26 @@ func newCluster(t *testing.T, network *netns.Network, replicas int) *cluster {
 	c.start(c.Instances("sampling")...)
 	c.scale(2, "ingestion")
 	c.scale(replicas, scalableServices()...)
+
+	if network != nil {
+		c.await("the generated token", c.readToken)
+	}
+
 	c.awaitRecovery()
 	return c
+}
+
+// readToken gives the client the token that a gateway requires on an address other than loopback.
+func (c *cluster) readToken() error {
+	token, err := os.ReadFile(filepath.Join(c.Instances("gateway")[0].Dir, "token"))
+	if err != nil {
+		return err
+	}
+
+	line, isComplete := strings.CutSuffix(string(token), "\n")
+	c.client.token = line
+
+	return expect("the token file is complete", isComplete, true)
 }
 
 // scalableServices returns the services other than ingestion whose number of instances can vary.
