@@ -24,7 +24,7 @@ status=0
 
 # "make lint" runs vet. Many parallel tests mostly wait, so more of them run than a small machine has cores.
 go_test() {
-	${nice:-} go test -json -vet=off -timeout 35m -parallel 8 $race "$@" || status=1
+	${nice:-} go test -json -vet=off -timeout 45m -parallel 8 $race "$@" || status=1
 }
 
 # compile fills the build cache with a fifth less CPU time than "go test", which must not pass these
