@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -22,6 +23,12 @@ func TestIntegrationRollingUpgradeDuringAFault(t *testing.T) {
 
 	o := newOutage(t, time.Now().Add(-time.Minute))
 	order := []string{"anomaly", "sampling", "assembly", "logs", "diagnosis", "remediation", "ingestion", "gateway"}
+
+	// Release 942b080e rejects a receiver for all tenants, and the fault is in the default tenant.
+	for i, flag := range o.flags {
+		o.flags[i] = strings.TrimPrefix(flag, "*=")
+	}
+
 	args, s := separateServices(t, o.flags)
 
 	running := map[string]*process{}
