@@ -57,6 +57,12 @@ func recordings() []recording {
 			title: "Pod resize/api-5bd66dbdd-fmffm has a faulty change of resources.limits.cpu",
 		},
 
+		// Lookups of the Service failed between its deletion and its creation, so the fault began before the creation.
+		{
+			name: "service-recreated-slowly", paths: []string{"testdata/service-recreated-slowly.jsonl.zst"}, incidents: 1,
+			title: "Service service-recreated/api was created again with other settings",
+		},
+
 		// The incidents of other applications cover the whole life of the last one, which still has a baseline.
 		{
 			name: "new-application", incidents: 3, fact: "go to the new address api:9090. Before: api:8080.",
