@@ -108,6 +108,14 @@ func (c *services) runWithReplacements(t *testing.T, s scenario) {
 	check("upgrade and observation", started)
 
 	c.fix(t, incident)
+
+	// Neither the replaced pods nor the delayed telemetry are an incident. The end of the numbered spans would be one.
+	var all diagnosisv1.ListIncidentsResponse
+	c.call(t, "incidents", "", &all)
+	assert.Len(t, titles(all.GetIncidents()), 1)
+	assert.Empty(t, c.sink.notified(servicesNamespace))
+	assert.Empty(t, c.sink.notified(""))
+
 	spans.stop()
 	c.checkStored(t, spans)
 
@@ -116,13 +124,6 @@ func (c *services) runWithReplacements(t *testing.T, s scenario) {
 	assert.Equal(t, 1, count(notified, "incident.opened"))
 	assert.Equal(t, 1, count(notified, "plan.approval_required"))
 	assert.Equal(t, []string{plan}, c.fixes(t, incident))
-
-	// Neither the replaced pods nor the delayed telemetry are an incident.
-	var all diagnosisv1.ListIncidentsResponse
-	c.call(t, "incidents", "", &all)
-	assert.Len(t, titles(all.GetIncidents()), 1)
-	assert.Empty(t, c.sink.notified(servicesNamespace))
-	assert.Empty(t, c.sink.notified(""))
 }
 
 // installServices deploys the application of a scenario, and then the separate services.
