@@ -97,8 +97,6 @@ func (a *analysis) assess(e *evidence.Edit) (all []assessment) {
 			next.reason = fmt.Sprintf("The fault began %s before this change.", e.At().Sub(a.onset).Round(time.Second))
 		case a.isOverwritten(e, f):
 			next.reason = "A later change replaced this one before the fault began."
-		case a.isRecreatedAtOnset(e):
-			next.reason = "The object was created again with other settings when the fault began."
 		case isNamed && f == named:
 			next.support = direct
 			next.reason = a.problem.Message
@@ -224,25 +222,6 @@ func (a *analysis) isOverwritten(e *evidence.Edit, f kube.FieldChange) bool {
 			}
 		}
 	}
-	return false
-}
-
-// isRecreatedAtOnset reports whether e is a deletion that a creation with other settings follows in time to be a suspect.
-// Requests that fail between the two edits start the fault, but only the new settings can make it last.
-func (a *analysis) isRecreatedAtOnset(e *evidence.Edit) bool {
-	if e.Operation != kube.Deleted {
-		return false
-	}
-
-	for i := range a.snapshot.Edits {
-		other := &a.snapshot.Edits[i]
-		isSuccessor := other.Object == e.Object && other.ReplacesObject() && other.Time.After(e.Time)
-
-		if isSuccessor && len(other.Fields) > 0 && other.At().Sub(a.onset) <= 2*evidence.Resolution {
-			return true
-		}
-	}
-
 	return false
 }
 
