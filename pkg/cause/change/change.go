@@ -112,6 +112,15 @@ func explainFirst(s *evidence.Snapshot, d result.Diagnosis) (result.Diagnosis, *
 		}
 	}
 
+	// A deletion does not explain the harm that continues when the object exists again.
+	if later, creation := a.fromRecreation(suspects); later != nil {
+		assessedLater := later.assessEdits(reach)
+
+		if found := later.origins(later.mostSupported(assessedLater)); len(found) > 0 && isSameChange(found[0].edit, creation) {
+			a, assessed, suspects = later, assessedLater, found
+		}
+	}
+
 	d.Changes = a.list(reach, assessed, suspects)
 	d.Causes = slices.Clone(d.Causes)
 

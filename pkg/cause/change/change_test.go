@@ -64,3 +64,41 @@ func TestScalingBesideAReleaseIsAnotherChange(t *testing.T) {
 	require.False(t, isSameChange(release, withoutManager(kube.FieldChange{Path: "spec.replicas", Before: "2", After: "3"})))
 	require.True(t, isSameChange(release, withoutManager(kube.FieldChange{Path: "spec.minReadySeconds", Before: "5"})))
 }
+
+func TestDeletionExplainsOnlyTheHarmUntilTheObjectExistsAgain(t *testing.T) {
+	const onset = evidence.Time(3_600_000)
+
+	service := kube.Object{Kind: "Service", Namespace: "shop", Name: "api"}
+	otherPort := []kube.FieldChange{{Path: "spec.ports[0].port", Before: "8080", After: "80"}}
+
+	tests := map[string]struct {
+		gap, harm time.Duration
+		fields    []kube.FieldChange
+		want      kube.Operation
+	}{
+		"harm continues after a second":     {gap: time.Second, harm: time.Minute, fields: otherPort, want: kube.Created},
+		"harm continues after a long gap":   {gap: 50 * time.Second, harm: 2 * time.Minute, fields: otherPort, want: kube.Created},
+		"harm ends with the gap":            {gap: 50 * time.Second, harm: time.Minute, fields: otherPort, want: kube.Deleted},
+		"object returns with same settings": {gap: time.Second, harm: time.Minute, want: kube.Deleted},
+	}
+
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			deletion := kube.Edit{Time: onset.UTC(), Operation: kube.Deleted, Object: service}
+			creation := kube.Edit{
+				Time: onset.Add(tt.gap).UTC(), Operation: kube.Created, Object: service, Fields: tt.fields, Revert: &kube.Revert{ResourceVersion: "7"},
+			}
+
+			s := WithEdits(&evidence.Snapshot{Edits: []evidence.Edit{{Entity: "api", Edit: deletion}, {Entity: "api", Edit: creation}}})
+
+			d := result.Diagnosis{Verdict: result.Likely, Causes: []result.Cause{
+				{Entity: "api", Kind: knowledge.Down, Mechanism: knowledge.Down, ErrorText: "connection refused", Confidence: 0.8, Path: []string{"api"}},
+			}}
+			d.Window.Fault = evidence.Range{Start: onset, End: onset.Add(tt.harm)}
+
+			_, suspect := explainFirst(s, d)
+			require.NotNil(t, suspect)
+			require.Equal(t, tt.want, suspect.Operation)
+		})
+	}
+}

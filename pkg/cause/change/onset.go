@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/kube"
 )
 
 // fromLaterOnset returns an analysis from the time at which the harm of the cause became far worse, or nil if it was
@@ -27,10 +28,37 @@ func (a *analysis) fromLaterOnset() (*analysis, support) {
 		return nil, cleared
 	}
 
+	return a.from(onset), required
+}
+
+// fromRecreation returns an analysis from the time at which the first suspect, a deleted object, was created again with other
+// settings, and that creation. It returns nil if there is no such creation, or if the harm ended with it.
+func (a *analysis) fromRecreation(suspects []assessment) (*analysis, *evidence.Edit) {
+	if len(suspects) == 0 || suspects[0].edit.Operation != kube.Deleted {
+		return nil, nil
+	}
+
+	deletion := suspects[0].edit
+
+	for i := range a.snapshot.Edits {
+		e := &a.snapshot.Edits[i]
+
+		isSuccessor := e.Object == deletion.Object && e.Entity == deletion.Entity && e.ReplacesObject() && e.Time.After(deletion.Time)
+		hasHarmContinued := a.diagnosis.Window.Fault.End.Sub(e.At()) > evidence.Propagation
+
+		if isSuccessor && len(e.Fields) > 0 && hasHarmContinued {
+			return a.from(e.At()), e
+		}
+	}
+	return nil, nil
+}
+
+// from returns a copy of a with another onset.
+func (a *analysis) from(onset evidence.Time) *analysis {
 	later := *a
 	later.onset = onset
 	later.samples = map[string]*sample{}
-	return &later, required
+	return &later
 }
 
 // firstFailure returns the start of the first sampled request with the error of the cause, or the onset.
