@@ -6,6 +6,7 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/incidentview"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
@@ -43,7 +44,7 @@ func formatAlerts(alerts []*diagnosisv1.Alert) string {
 		return "No alerts.\n"
 	}
 
-	t := cli.Table{{"START", "ALERT", "STATE", "ENTITY", "INCIDENT", "DIAGNOSIS"}}
+	t := cli.Table{{"START", "ALERT", "STATE", "ENTITY", "INCIDENT", "CAUSE"}}
 	for _, a := range alerts {
 		state, d := "firing", a.GetDiagnosis()
 		if a.GetExpired() {
@@ -51,7 +52,13 @@ func formatAlerts(alerts []*diagnosisv1.Alert) string {
 		} else if a.GetEndTime() != nil {
 			state = "resolved"
 		}
-		t.Row(incidentreport.FormatTime(a.GetStartTime()), a.GetName(), state, cli.ServiceLabel(a.GetServiceId()), d.GetId(), d.GetTitle()+a.GetReason())
+
+		cause := d.GetTitle() + a.GetReason()
+		if view := incidentview.Of(d); len(view.GetCandidates()) > 0 {
+			cause = incidentreport.DescribeCause(view)
+		}
+
+		t.Row(incidentreport.FormatTime(a.GetStartTime()), a.GetName(), state, cli.ServiceLabel(a.GetServiceId()), d.GetId(), cause)
 	}
 
 	sections := []string{t.Format("")}

@@ -43,6 +43,16 @@ i1  1970-01-01T01:00:00Z  1m25s     resolved (historical)  critical  [staging] 8
 `, FormatIncidents([]*diagnosisv1.Incident{i}))
 }
 
+func TestAlertListWordsTheCauseAsTheIncidentListDoes(t *testing.T) {
+	text := formatAlerts([]*diagnosisv1.Alert{
+		{Name: "Errors", ServiceId: "web", Diagnosis: passwordIncident(t)},
+		{Name: "Disk", Reason: "The labels name no entity."},
+	})
+
+	require.Regexp(t, `Errors +firing +web +i1 +Likely cause: db denies access\n`, text)
+	require.Regexp(t, `Disk +firing .* The labels name no entity.\n`, text)
+}
+
 func TestViewFoldsFactsAndEscapesControlCharacters(t *testing.T) {
 	require.Equal(t, `CRITICAL  81% of requests failed
 
