@@ -384,9 +384,13 @@ func (a *analysis) describeEdit(suspects []assessment) string {
 		return fmt.Sprintf("A container of %s started %s, and read %s.", entity.ServiceName(e.Entity), when, secretNames(suspects))
 	}
 
-	author := cmp.Or(e.Manager, "an unknown client")
-	if e.Released {
-		author = describeRelease(e.Source)
+	circumstances := when
+
+	switch {
+	case e.Released:
+		circumstances = fmt.Sprintf("by %s, %s", describeRelease(e.Source), when)
+	case e.Manager != "":
+		circumstances = fmt.Sprintf("by %s, %s", e.Manager, when)
 	}
 
 	var edits []*evidence.Edit
@@ -399,7 +403,7 @@ func (a *analysis) describeEdit(suspects []assessment) string {
 		}
 	}
 
-	text := fmt.Sprintf("%s (by %s, %s).", strings.Join(parts, ". "), author, when)
+	text := fmt.Sprintf("%s (%s).", strings.Join(parts, ". "), circumstances)
 
 	if e.Replaces != "" {
 		text += fmt.Sprintf(" It replaces the ConfigMap %s.", e.Replaces)
