@@ -37,8 +37,9 @@ const (
 	rejectionExplanations = 120
 	// retryInterval is the time after which an incident that still lacks a cause is explained again.
 	retryInterval = 10 * time.Minute
-	// maxQuickRetries limits the explanations that follow a transient failure without waiting for an update.
-	maxQuickRetries = 2
+	// maxQuickRetries limits the explanations that follow a transient failure without waiting for an update. Each can
+	// take explainTimeout, so together they outlast several consecutive failovers.
+	maxQuickRetries = 5
 )
 
 // The warnings of an incident whose explanation has failed.

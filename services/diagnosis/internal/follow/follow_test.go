@@ -207,6 +207,26 @@ func TestExplanationIsRepeatedAfterAFailover(t *testing.T) {
 	require.Equal(t, "payment", f.incidents()[0].GetCauses()[0].GetService())
 }
 
+func TestExplanationIsRepeatedAfterConsecutiveFailovers(t *testing.T) {
+	f := newFixture(t)
+	failovers := 4
+
+	f.stores.before = func(context.Context) error {
+		if failovers == 0 {
+			return nil
+		}
+
+		failovers--
+		return status.Error(codes.Unavailable, "no active instance")
+	}
+
+	f.loop.judge(t, 0, checkout.start+fireDelay, checkout)
+	f.drain()
+
+	require.Zero(t, failovers)
+	require.Equal(t, "payment", f.incidents()[0].GetCauses()[0].GetService())
+}
+
 func TestExplanationsAreLimited(t *testing.T) {
 	page := newFixture(t)
 	page.run(0, 40*minute, harm{service: "web", route: "GET /", owner: "search", end: never})
