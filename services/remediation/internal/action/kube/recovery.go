@@ -155,6 +155,10 @@ func (p recovery) forWorkload(ctx context.Context) ([]reloadSnapshot, error) {
 
 // forService checks that the previous spec of a Service selects a workload of the cause.
 func (p recovery) forService(ctx context.Context) ([]reloadSnapshot, error) {
+	if p.isReverted {
+		return nil, nil
+	}
+
 	spec, _ := p.manifest["spec"].(map[string]any)
 	owner := p.owner
 

@@ -179,6 +179,17 @@ func TestIntegrationRestoresDeletedWorkloadAndService(t *testing.T) {
 	}, kindDeployment, kindStatefulSet, kindDaemonSet)
 }
 
+func TestIntegrationServiceThatExistsAgainAwaitsNewEvidence(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1)
+
+	service := f.addService()
+	f.implicate(service, "", func() { f.remove(service) })
+	f.apply(`{apiVersion: v1, kind: Service, metadata: {name: cart}, spec: {selector: {app: other}, ports: [{port: 80}]}}`)
+
+	f.requireError(revertKind, action.ErrAwaitingEvidence, "has already been reverted")
+}
+
 func TestIntegrationRevertIsVoidAfterAnyEditOfItsObject(t *testing.T) {
 	f := newFixture(t, kindDeployment)
 	f.deploy(v1)
