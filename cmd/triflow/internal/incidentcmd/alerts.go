@@ -65,7 +65,8 @@ func formatAlerts(alerts []*diagnosisv1.Alert) string {
 
 	for _, a := range alerts {
 		if a.GetEndTime() == nil && a.GetDifference() != nil {
-			sections = append(sections, cli.SingleLine(a.GetName())+": "+formatDifference(a.GetDifference(), incidentreport.MessageFacts))
+			heading := cli.SingleLine(cli.Join(" for ", a.GetName(), cli.ServiceLabel(a.GetServiceId())))
+			sections = append(sections, heading+": "+formatDifference(a.GetDifference(), incidentreport.MessageFacts))
 		}
 	}
 
