@@ -41,8 +41,10 @@ func (e Edit) RevertCommand() (c Command, omitted []string) {
 		return nil, nil
 	case e.Operation == Deleted:
 		return Command{"printf %s " + quoteJSON(r.Manifest) + " | kubectl create" + namespaceFlag(e.Object) + " --filename -"}, r.Omitted
+	case len(r.Omitted) > 0: // a replacement would remove these values from the current object
+		return nil, r.Omitted
 	}
-	return Command{"printf %s " + quoteJSON(r.Manifest) + " | kubectl replace" + namespaceFlag(e.Object) + " --force --filename -"}, r.Omitted
+	return Command{"printf %s " + quoteJSON(r.Manifest) + " | kubectl replace" + namespaceFlag(e.Object) + " --force --filename -"}, nil
 }
 
 func (e Edit) patchCommand() (c Command, omitted []string) {

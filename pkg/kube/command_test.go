@@ -40,6 +40,10 @@ func TestRevertCommand(t *testing.T) {
 			want:        `printf %s '{"kind":"ConfigMap"}' | kubectl create --namespace shop --filename -`,
 			wantOmitted: []string{"data.PASSWORD"},
 		},
+		"replacement that would lose a credential": {
+			edit:        Edit{Object: settings, Operation: Created, Revert: &Revert{ResourceVersion: "7", Manifest: manifest, Omitted: []string{"data.PASSWORD"}}},
+			wantOmitted: []string{"data.PASSWORD"},
+		},
 		"replacement": {
 			edit: Edit{Object: settings, Operation: Created, Revert: &Revert{ResourceVersion: "7", Manifest: manifest}},
 			want: `printf %s '{"kind":"ConfigMap"}' | kubectl replace --namespace shop --force --filename -`,
