@@ -113,7 +113,7 @@ func explainFirst(s *evidence.Snapshot, d result.Diagnosis) (result.Diagnosis, *
 	}
 
 	// A deletion does not explain the harm that continues when the object exists again.
-	if later, creation := a.fromRecreation(suspects); later != nil {
+	if later, creation := a.fromRecreation(assessed, suspects); later != nil {
 		assessedLater := later.assessEdits(reach)
 
 		if found := later.origins(later.mostSupported(assessedLater)); len(found) > 0 && isSameChange(found[0].edit, creation) {

@@ -84,7 +84,7 @@ func TestDeletionExplainsOnlyTheHarmUntilTheObjectExistsAgain(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			deletion := kube.Edit{Time: onset.UTC(), Operation: kube.Deleted, Object: service}
+			deletion := kube.Edit{Time: onset.UTC(), Operation: kube.Deleted, Object: service, Revert: &kube.Revert{Manifest: []byte("{}")}}
 			creation := kube.Edit{
 				Time: onset.Add(tt.gap).UTC(), Operation: kube.Created, Object: service, Fields: tt.fields, Revert: &kube.Revert{ResourceVersion: "7"},
 			}
@@ -96,9 +96,35 @@ func TestDeletionExplainsOnlyTheHarmUntilTheObjectExistsAgain(t *testing.T) {
 			}}
 			d.Window.Fault = evidence.Range{Start: onset, End: onset.Add(tt.harm)}
 
-			_, suspect := explainFirst(s, d)
+			explained, suspect := explainFirst(s, d)
 			require.NotNil(t, suspect)
 			require.Equal(t, tt.want, suspect.Operation)
+
+			if step := explained.Causes[0].NextSteps[0]; tt.want == kube.Deleted {
+				require.Equal(t, "Find out why Service shop/api was deleted. It was created again "+tt.gap.String()+" later.", step.Text)
+				require.Empty(t, step.Command)
+			}
 		})
 	}
+}
+
+func TestNewSettingsOfARecreatedWorkloadExplainItsErrors(t *testing.T) {
+	const onset = evidence.Time(3_600_000)
+
+	workload := kube.Object{Kind: "Deployment", Namespace: "shop", Name: "api"}
+
+	deletion := kube.Edit{Time: onset.Add(-2 * time.Second).UTC(), Operation: kube.Deleted, Object: workload}
+	creation := kube.Edit{
+		Time: onset.Add(30 * time.Second).UTC(), Operation: kube.Created, Object: workload, Revert: &kube.Revert{ResourceVersion: "7"},
+		Fields: []kube.FieldChange{{Path: kube.TemplatePath + "spec.containers[app].env[MODE].value", After: "strict"}},
+	}
+
+	s := WithEdits(&evidence.Snapshot{Edits: []evidence.Edit{{Entity: "api", Edit: deletion}, {Entity: "api", Edit: creation}}})
+
+	d := result.Diagnosis{Verdict: result.Likely, Causes: []result.Cause{
+		{Entity: "api", Kind: knowledge.Unknown, Mechanism: knowledge.Unknown, ErrorText: "unsupported currency", Confidence: 0.8, Path: []string{"api"}},
+	}}
+	d.Window.Fault = evidence.Range{Start: onset, End: onset.Add(3 * time.Minute)}
+
+	require.Equal(t, "Deployment shop/api was created again with other settings", Explain(s, d).Causes[0].Title)
 }

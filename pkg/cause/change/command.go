@@ -28,6 +28,10 @@ func (a *analysis) withCommand(step knowledge.Step, suspects []assessment) knowl
 		return a.retryStep()
 	}
 
+	if a.recreationOf(e) != nil {
+		return step
+	}
+
 	if e.Released && e.Source.Tool == kube.Helm && !a.mayHaveLaterRelease(e) && suspects[0].relation != migrating {
 		step.Command = e.Source.RollbackCommand()
 		return step
@@ -42,8 +46,12 @@ func (a *analysis) withCommand(step knowledge.Step, suspects []assessment) knowl
 	command, omitted := e.RevertCommand()
 	if len(omitted) > 0 {
 		format := "%s. Restore %s from your manifest, because Triflow does not report credentials or long values."
-		if command != nil {
+
+		switch {
+		case command != nil:
 			format = "%s. The command omits %s, because Triflow does not report credentials or long values. Restore the rest from your manifest."
+		case e.ReplacesObject():
+			format = "%s. Use your manifest: a command would lose %s, because Triflow does not report credentials or long values."
 		}
 
 		step.Text = fmt.Sprintf(format, strings.TrimSuffix(step.Text, "."), alternativesWith(omitted, "and", "fields"))

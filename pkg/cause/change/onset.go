@@ -31,26 +31,42 @@ func (a *analysis) fromLaterOnset() (*analysis, support) {
 	return a.from(onset), required
 }
 
-// fromRecreation returns an analysis from the time at which the first suspect, a deleted object, was created again with other
-// settings, and that creation. It returns nil if there is no such creation, or if the harm ended with it.
-func (a *analysis) fromRecreation(suspects []assessment) (*analysis, *evidence.Edit) {
-	if len(suspects) == 0 || suspects[0].edit.Operation != kube.Deleted {
-		return nil, nil
+// fromRecreation returns an analysis from the time at which a deleted object was created again with other settings, and that
+// creation. It returns nil unless the deletion may have begun the fault, and the harm continued after the creation.
+func (a *analysis) fromRecreation(assessed, suspects []assessment) (*analysis, *evidence.Edit) {
+	if len(suspects) > 0 {
+		assessed = suspects
 	}
 
-	deletion := suspects[0].edit
+	for _, s := range assessed {
+		creation := a.recreationOf(s.edit)
+		if s.support == cleared || creation == nil {
+			continue
+		}
 
-	for i := range a.snapshot.Edits {
-		e := &a.snapshot.Edits[i]
-
-		isSuccessor := e.Object == deletion.Object && e.Entity == deletion.Entity && e.ReplacesObject() && e.Time.After(deletion.Time)
-		hasHarmContinued := a.diagnosis.Window.Fault.End.Sub(e.At()) > evidence.Propagation
-
-		if isSuccessor && len(e.Fields) > 0 && hasHarmContinued {
-			return a.from(e.At()), e
+		hasHarmContinued := a.diagnosis.Window.Fault.End.Sub(creation.At()) > evidence.Propagation
+		if len(creation.Fields) > 0 && creation.ReplacesObject() && hasHarmContinued {
+			return a.from(creation.At()), creation
 		}
 	}
 	return nil, nil
+}
+
+// recreationOf returns the edit that has created the object of a deletion again. It returns nil if there is none, or if e is
+// no deletion.
+func (a *analysis) recreationOf(e *evidence.Edit) *evidence.Edit {
+	if e.Operation != kube.Deleted {
+		return nil
+	}
+
+	for i := range a.snapshot.Edits {
+		later := &a.snapshot.Edits[i]
+
+		if later.Operation == kube.Created && later.Object == e.Object && later.Entity == e.Entity && later.Time.After(e.Time) {
+			return later
+		}
+	}
+	return nil
 }
 
 // from returns a copy of a with another onset.

@@ -124,6 +124,11 @@ func (a *analysis) fix(suspects []assessment) string {
 	e := suspects[0].edit
 	source := e.Source
 
+	if creation := a.recreationOf(e); creation != nil {
+		gap := creation.Time.Sub(e.Time).Round(time.Second)
+		return fmt.Sprintf("Find out why %s was deleted. It was created again %s later.", e.Object, gap)
+	}
+
 	switch {
 	case e.Operation == kube.Restarted:
 		return fmt.Sprintf("Check whether %s has changed. If it has, restart its other readers, or restore it.", secretNames(suspects))
@@ -141,10 +146,7 @@ func (a *analysis) fix(suspects []assessment) string {
 		return fmt.Sprintf("Restore the previous value in %s, or delete the pod. Its successor has the values of the template.", e.Object)
 	}
 
-	step := fmt.Sprintf("Revert the change of %s.", e.Object)
-	if e.Operation != kube.Updated {
-		step = fmt.Sprintf("%s %s, unless it was %s on purpose.", undoVerb(e.Edit), e.Object, e.Operation)
-	}
+	step := undoStep(e.Edit)
 
 	// A deployment tool leaves the fields alone that it has never set.
 	isAdded := e.Operation == kube.Updated && suspects[0].field.Before == "" && suspects[0].field.Line == 0
@@ -162,15 +164,17 @@ func (a *analysis) fix(suspects []assessment) string {
 	return step
 }
 
-// undoVerb returns the action that undoes the creation or the deletion of an object.
-func undoVerb(e kube.Edit) string {
-	if e.Operation == kube.Created && !e.ReplacesObject() {
-		return "Remove"
+// undoStep states the action that undoes an edit.
+func undoStep(e kube.Edit) string {
+	switch {
+	case e.Operation == kube.Updated:
+		return fmt.Sprintf("Revert the change of %s.", e.Object)
+	case e.Operation == kube.Deleted:
+		return fmt.Sprintf("Restore %s, unless it was deleted on purpose.", e.Object)
+	case e.ReplacesObject():
+		return fmt.Sprintf("Restore the previous %s, unless its new settings are intended.", e.Object)
 	}
-	if e.Operation == kube.Created {
-		return "Restore the previous"
-	}
-	return "Restore"
+	return fmt.Sprintf("Remove %s, unless it was created on purpose.", e.Object)
 }
 
 // mayHaveLaterRelease reports whether the release of e may not be the latest one of its source.
