@@ -221,7 +221,10 @@ func TestExplanationIsRepeatedAfterConsecutiveFailovers(t *testing.T) {
 	}
 
 	f.loop.judge(t, 0, checkout.start+fireDelay, checkout)
-	f.drain()
+
+	for range failovers {
+		f.drain()
+	}
 
 	require.Zero(t, failovers)
 	require.Equal(t, "payment", f.incidents()[0].GetCauses()[0].GetService())
