@@ -179,10 +179,12 @@ func (c *cluster) run(t *testing.T, s scenario) {
 
 	s.run(t, s.kept)
 
-	notified := c.sink.notified(s.name)
-	t.Log(notified)
-	assert.Equal(t, pages, count(notified, "incident.opened"))
-	assert.LessOrEqual(t, count(notified, "plan.approval_required"), approvals)
+	t.Log(c.sink.notified(s.name))
+
+	// The first symptoms in a second application can be a notice, which joins the incident when it begins to page.
+	paged := c.sink.paged(s.name)
+	assert.Equal(t, pages, count(paged, "incident.opened"))
+	assert.LessOrEqual(t, count(paged, "plan.approval_required"), approvals)
 	assert.Len(t, c.incidents(t, s.name), 1)
 
 	if s.hasTwin {

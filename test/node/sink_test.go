@@ -37,11 +37,17 @@ type sink struct {
 	// mu guards the maps, whose keys are namespaces.
 	mu            sync.Mutex
 	lines         map[string][]byte
-	notifications map[string][]string
+	notifications map[string][]notification
+}
+
+// notification is the body of a webhook request.
+type notification struct {
+	Type     string
+	Incident struct{ ID, Namespace, Severity string }
 }
 
 func newSink(t *testing.T) *sink {
-	s := &sink{lines: map[string][]byte{}, notifications: map[string][]string{}}
+	s := &sink{lines: map[string][]byte{}, notifications: map[string][]notification{}}
 
 	listen := func() net.Listener {
 		listener, err := net.Listen("tcp", nodeAddress+":0")
@@ -82,10 +88,7 @@ func (s *sink) routes() string {
 }
 
 func (s *sink) notify(t *testing.T, r *http.Request) {
-	var event struct {
-		Type     string
-		Incident struct{ Namespace string }
-	}
+	var event notification
 
 	body, err := io.ReadAll(r.Body)
 	assert.NoError(t, err)
@@ -95,15 +98,39 @@ func (s *sink) notify(t *testing.T, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	s.notifications[event.Incident.Namespace] = append(s.notifications[event.Incident.Namespace], event.Type)
+	s.notifications[event.Incident.Namespace] = append(s.notifications[event.Incident.Namespace], event)
 }
 
 // notified returns the types of the notifications about a namespace.
-func (s *sink) notified(namespace string) []string {
+func (s *sink) notified(namespace string) (types []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	return slices.Clone(s.notifications[namespace])
+	for _, n := range s.notifications[namespace] {
+		types = append(types, n.Type)
+	}
+	return types
+}
+
+// paged is like notified, but omits the incidents that have never been more than a notice. By default, those send nothing.
+func (s *sink) paged(namespace string) (types []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	hasPaged := map[string]bool{}
+
+	for _, n := range s.notifications[namespace] {
+		if n.Incident.Severity != "info" {
+			hasPaged[n.Incident.ID] = true
+		}
+	}
+
+	for _, n := range s.notifications[namespace] {
+		if hasPaged[n.Incident.ID] {
+			types = append(types, n.Type)
+		}
+	}
+	return types
 }
 
 // recording returns the telemetry of a namespace and of the cluster so far, with one request in OTLP/JSON per line.
