@@ -85,7 +85,7 @@ func revertScenarios() []scenario {
 			object: "StatefulSet/api", field: ".args[0]", isPasted: true,
 		},
 		{
-			name: "job-created", values: "services: {api: {settings: {WORK: 10}, resources: {limits: {cpu: 100m}}}}", observation: 80 * time.Second,
+			name: "job-created", values: "services: {api: {settings: {WORK: 10}, resources: {limits: {cpu: 100m}}}}",
 			harmless: newGreeting, kept: hasNewGreeting, object: "Job/reindex", isFixed: true,
 			inject: "kubectl create job reindex --image=test.example/app:1.0.0 --dry-run=client -o json | " +
 				`jq '.spec.template.spec.containers[0].args = ["load", "http://api:8080/order"]' | kubectl create -f -`,
