@@ -207,6 +207,22 @@ func TestExplanationIsRepeatedAfterAFailover(t *testing.T) {
 	require.Equal(t, "payment", f.incidents()[0].GetCauses()[0].GetService())
 }
 
+func TestRetryOfAnExplanationSurvivesARestart(t *testing.T) {
+	f := newFixture(t)
+	f.stores.before = func(context.Context) error { return status.Error(codes.Unavailable, "no active instance") }
+
+	f.loop.judge(t, 0, checkout.start+fireDelay, checkout)
+	f.Step(t.Context())
+	require.Empty(t, f.incidents()[0].GetCauses())
+
+	f.restart()
+	f.stores.before = nil
+	f.drain()
+
+	require.NotEmpty(t, f.incidents()[0].GetCauses())
+	require.Equal(t, "payment", f.incidents()[0].GetCauses()[0].GetService())
+}
+
 func TestExplanationIsRepeatedAfterConsecutiveFailovers(t *testing.T) {
 	f := newFixture(t)
 	failovers := 4

@@ -60,6 +60,40 @@ func (f *Follower) revise(ctx context.Context, loop *evidencev1.LoopPosition) er
 	return nil
 }
 
+// resumeRetries schedules the explanations that the previous process has failed to make. It does so in the first turn of each tenant.
+func (f *Follower) resumeRetries(loop *evidencev1.LoopPosition) error {
+	f.mu.Lock()
+	state := f.tenants[loop.GetTenant()]
+	hasResumed := state.hasResumed
+	f.mu.Unlock()
+
+	if hasResumed {
+		return nil
+	}
+
+	lacksCause := func(e store.Entry) bool { return e.Cause == "" && since(e.AlertsUpdated, loop.GetJudged()) <= recentTime }
+
+	records, err := f.deps.Store.Select(loop.GetTenant(), maxChanges, lacksCause)
+	if err != nil {
+		return err
+	}
+
+	for _, r := range records {
+		warnings := r.GetIncident().GetWarnings()
+
+		if slices.Contains(warnings, slowWarning) || slices.Contains(warnings, failedWarning) {
+			f.Invalidate(loop.GetTenant(), report.Fault(r.GetIncident()).Start)
+		}
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	state.hasResumed = true
+
+	return nil
+}
+
 // resolveStale resolves the alerts that the loop does not know, as after an upgrade, a restore or the loss of its checkpoint.
 func (f *Follower) resolveStale(ctx context.Context, loop *evidencev1.LoopPosition) error {
 	isStale := func(e store.Entry) bool {
