@@ -35,6 +35,10 @@ func CheckPrerequisites(ctx context.Context, a *app.App) error {
 		return fmt.Errorf("required programs are not in PATH: %s; see test/lab/README.md", strings.Join(missing, ", "))
 	}
 
+	if strings.HasPrefix(a.Dir, "/srv/") {
+		return fmt.Errorf("%s is below /srv, which the sandbox hides; move it elsewhere", a.Dir)
+	}
+
 	probe := exec.CommandContext(ctx, "mount", "-t", "proc", "proc", "/proc")
 	probe.SysProcAttr = newNamespaces()
 
