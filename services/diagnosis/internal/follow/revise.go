@@ -71,7 +71,9 @@ func (f *Follower) resumeRetries(loop *evidencev1.LoopPosition) error {
 		return nil
 	}
 
-	lacksCause := func(e store.Entry) bool { return e.Cause == "" && since(e.AlertsUpdated, loop.GetJudged()) <= recentTime }
+	lacksCause := func(e store.Entry) bool {
+		return e.Cause == "" && since(e.AlertsUpdated, loop.GetJudged()) <= recentTime
+	}
 
 	records, err := f.deps.Store.Select(loop.GetTenant(), maxChanges, lacksCause)
 	if err != nil {
