@@ -103,22 +103,23 @@ func explainFirst(s *evidence.Snapshot, d result.Diagnosis) (result.Diagnosis, *
 	assessed := a.assessEdits(reach)
 	suspects := a.origins(a.mostSupported(assessed))
 
-	// An incident can begin with an unrelated slowdown.
-	if later, required := a.fromLaterOnset(); len(suspects) == 0 && later != nil {
+	// reassess replaces the analysis with one from a later time, if the first suspect of the later analysis is accepted.
+	reassess := func(later *analysis, accepts func(assessment) bool) {
 		assessedLater := later.assessEdits(reach)
 
-		if found := later.origins(later.mostSupported(assessedLater)); len(found) > 0 && found[0].support >= required {
+		if found := later.origins(later.mostSupported(assessedLater)); len(found) > 0 && accepts(found[0]) {
 			a, assessed, suspects = later, assessedLater, found
 		}
 	}
 
+	// An incident can begin with an unrelated slowdown.
+	if later, required := a.fromLaterOnset(); len(suspects) == 0 && later != nil {
+		reassess(later, func(first assessment) bool { return first.support >= required })
+	}
+
 	// A deletion does not explain the harm that continues when the object exists again.
 	if later, creation := a.fromRecreation(assessed, suspects); later != nil {
-		assessedLater := later.assessEdits(reach)
-
-		if found := later.origins(later.mostSupported(assessedLater)); len(found) > 0 && isSameChange(found[0].edit, creation) {
-			a, assessed, suspects = later, assessedLater, found
-		}
+		reassess(later, func(first assessment) bool { return isSameChange(first.edit, creation) })
 	}
 
 	d.Changes = a.list(reach, assessed, suspects)
