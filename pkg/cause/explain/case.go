@@ -186,7 +186,7 @@ func (c *Case) addSharedNodes() {
 	byNode := map[string][]string{}
 
 	for _, f := range c.Facts {
-		node := HostOf(c.Scene, f.Confined, f.Replica)
+		node := SuspectHost(c.Scene, f.Confined, f.Replica)
 		if node != "" && f.IsClear() && !slices.Contains(byNode[node], f.Confined) {
 			byNode[node] = append(byNode[node], f.Confined)
 		}
@@ -222,15 +222,22 @@ func (c *Case) HasOtherInstance(id, instance string) bool {
 	return c.Entities[id].Kind == evidence.Service && slices.ContainsFunc(InstancesOf(c.Scene, id), isOther)
 }
 
-// HostOf returns the host of an instance, or "".
-func HostOf(s *evidence.Snapshot, id, instance string) string {
-	for _, i := range InstancesOf(s, id) {
-		if i.ID == instance {
-			return i.Host
-		}
+// SuspectHost returns the host of the only faulty instance of an entity. It returns "" if the host is unknown, or if a healthy
+// instance runs there too, because the host then does not explain the difference.
+func SuspectHost(s *evidence.Snapshot, id, faulty string) string {
+	instances := InstancesOf(s, id)
+
+	n := slices.IndexFunc(instances, func(i evidence.Instance) bool { return i.ID == faulty })
+	if n < 0 {
+		return ""
 	}
 
-	return ""
+	host := instances[n].Host
+	if slices.ContainsFunc(instances, func(i evidence.Instance) bool { return i.ID != faulty && i.Host == host }) {
+		return ""
+	}
+
+	return host
 }
 
 func oneIf(condition bool) float64 {

@@ -288,7 +288,7 @@ func explained(c *change, scene *evidence.Snapshot) incident.Explained {
 	e := incident.Explained{Group: c.alerts, CauseID: cause.GetServiceId(), Error: cause.GetErrorText(), Node: cause.GetNode()}
 
 	if instances := cause.GetInstances(); len(instances) == 1 {
-		e.Node = causeexplain.HostOf(scene, e.CauseID, instances[0])
+		e.Node = causeexplain.SuspectHost(scene, e.CauseID, instances[0])
 	}
 
 	if edit := playbook.EditOf(c.incident(), cause); edit != nil {
