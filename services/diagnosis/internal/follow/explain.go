@@ -149,6 +149,7 @@ func (s *step) explain(ctx context.Context, c *change) *explain.Result {
 
 	state.Explanations++
 	state.ExplanationTime = s.Time
+	state.RetryDue = false
 	c.hasGrown = false
 
 	req := explain.Request{Group: c.alerts, Time: s.Time, Impact: i.GetImpact().GetSummary(), Graph: s.Graph, Model: s.view.Model(s.deps.Knowledge)}
@@ -206,11 +207,16 @@ func (s *step) await(ctx context.Context, req explain.Request) (*explain.Result,
 }
 
 func (s *step) noteFailure(ctx context.Context, c *change, err error) {
+	i, state := c.incident(), c.record.GetGroup()
+
+	// No further update may follow, so a failover or an overload would leave the incident without a cause.
+	isTransient := ctx.Err() != nil || status.Code(err) == codes.Unavailable
+	state.RetryDue = isTransient && report.FirstCause(i) == nil && state.GetExplanations() <= maxQuickRetries
+
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}
 
-	i := c.incident()
 	s.failures.Add(ctx, 1)
 	s.deps.Log.Warn("failed to explain an incident", "tenant", s.tenant, "incident", i.GetId(), "error", err)
 
@@ -221,13 +227,6 @@ func (s *step) noteFailure(ctx context.Context, c *change, err error) {
 	i.Warnings = []string{failedWarning}
 	if ctx.Err() != nil {
 		i.Warnings = []string{slowWarning}
-	}
-
-	// No further update may follow, so a failover or an overload would leave the incident without a cause.
-	isTransient := ctx.Err() != nil || status.Code(err) == codes.Unavailable
-
-	if isTransient && c.record.GetGroup().GetExplanations() <= maxQuickRetries {
-		s.Invalidate(s.tenant, report.Fault(i).Start)
 	}
 }
 

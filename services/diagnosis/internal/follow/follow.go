@@ -165,10 +165,6 @@ func (f *Follower) poll(ctx context.Context) ([]*evidencev1.LoopPosition, error)
 
 // follow applies the next updates of the context's tenant. It reports whether its position has moved.
 func (f *Follower) follow(ctx context.Context, loop *evidencev1.LoopPosition) (hasMoved bool, err error) {
-	if err := f.resumeRetries(loop); err != nil {
-		return false, err
-	}
-
 	if !loop.GetDue() {
 		if err := f.revise(ctx, loop); err != nil {
 			return false, err

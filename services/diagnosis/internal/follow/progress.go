@@ -37,8 +37,6 @@ type tenantState struct {
 	failingSince, failed time.Time
 	// changes has the event times of the reported changes that no explanation has seen.
 	changes []evidence.Time
-	// hasResumed is true once the retries of the previous process have been added to changes.
-	hasResumed bool
 	// services caches the result of Follower.services from the time listed.
 	services map[string]bool
 	listed   time.Time

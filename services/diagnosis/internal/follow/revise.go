@@ -44,11 +44,13 @@ func (f *Follower) revise(ctx context.Context, loop *evidencev1.LoopPosition) er
 	changes := slices.Clone(state.changes)
 	f.mu.Unlock()
 
-	if len(changes) == 0 {
+	isRetryDue := func(e store.Entry) bool { return e.IsRetryDue }
+
+	if len(changes) == 0 && !slices.ContainsFunc(f.deps.Store.View(loop.GetTenant()).Entries, isRetryDue) {
 		return nil
 	}
 
-	if err := f.explainChanges(ctx, loop, changes); err != nil {
+	if err := f.explainOutdated(ctx, loop, changes); err != nil {
 		return err
 	}
 
@@ -56,42 +58,6 @@ func (f *Follower) revise(ctx context.Context, loop *evidencev1.LoopPosition) er
 	defer f.mu.Unlock()
 
 	state.changes = state.changes[len(changes):]
-
-	return nil
-}
-
-// resumeRetries schedules the explanations that the previous process has failed to make. It does so in the first turn of each tenant.
-func (f *Follower) resumeRetries(loop *evidencev1.LoopPosition) error {
-	f.mu.Lock()
-	state := f.tenants[loop.GetTenant()]
-	hasResumed := state.hasResumed
-	f.mu.Unlock()
-
-	if hasResumed {
-		return nil
-	}
-
-	lacksCause := func(e store.Entry) bool {
-		return e.Cause == "" && since(e.AlertsUpdated, loop.GetJudged()) <= recentTime
-	}
-
-	records, err := f.deps.Store.Select(loop.GetTenant(), maxChanges, lacksCause)
-	if err != nil {
-		return err
-	}
-
-	for _, r := range records {
-		warnings := r.GetIncident().GetWarnings()
-
-		if slices.Contains(warnings, slowWarning) || slices.Contains(warnings, failedWarning) {
-			f.Invalidate(loop.GetTenant(), report.Fault(r.GetIncident()).Start)
-		}
-	}
-
-	f.mu.Lock()
-	defer f.mu.Unlock()
-
-	state.hasResumed = true
 
 	return nil
 }
@@ -121,8 +87,8 @@ func (f *Follower) resolveStale(ctx context.Context, loop *evidencev1.LoopPositi
 	return b.commit(ctx)
 }
 
-// explainChanges explains the latest incidents again that follow some reported changes.
-func (f *Follower) explainChanges(ctx context.Context, loop *evidencev1.LoopPosition, changes []evidence.Time) error {
+// explainOutdated explains the latest incidents again that follow some reported changes, or whose retry is due.
+func (f *Follower) explainOutdated(ctx context.Context, loop *evidencev1.LoopPosition, changes []evidence.Time) error {
 	b, err := f.newBatch(ctx, loop)
 	if err != nil {
 		return err
@@ -132,7 +98,9 @@ func (f *Follower) explainChanges(ctx context.Context, loop *evidencev1.LoopPosi
 
 	for _, e := range slices.Backward(b.view.Entries) {
 		near := evidence.Range{Start: e.Fault.Start.Add(-changeLead), End: e.Fault.End}
-		if revised == maxRevised || e.AlertsUpdated == 0 || !slices.ContainsFunc(changes, near.Contains) {
+		isOutdated := e.IsRetryDue || slices.ContainsFunc(changes, near.Contains)
+
+		if revised == maxRevised || e.AlertsUpdated == 0 || !isOutdated {
 			continue
 		}
 
@@ -158,8 +126,17 @@ func (s *step) explainAgain(ctx context.Context, id string) error {
 	}
 
 	c, err := s.activate(id)
-	if err != nil || len(c.alerts) == 0 || lifecycle.IsPinned(c.record) || report.IsTelemetryLost(c.alerts) {
+	if err != nil {
 		return err
+	}
+
+	if len(c.alerts) == 0 || lifecycle.IsPinned(c.record) || report.IsTelemetryLost(c.alerts) {
+		if c.record.GetGroup().GetRetryDue() {
+			c.touch()
+			c.record.Group.RetryDue = false
+		}
+
+		return nil
 	}
 
 	explainCtx, cancel := s.withDeadline(ctx, explainTimeout)

@@ -56,9 +56,9 @@ type Entry struct {
 	Updated       time.Time
 	// IsPaging is true if the messages of the incident say that it is open and above the severity info.
 	IsPaging bool
-	// IsFiring and AlertsUpdated are the fields firing and update_time of diagnosisv1.IncidentRecord_Group.
-	IsFiring      bool
-	AlertsUpdated int64
+	// IsFiring, IsRetryDue and AlertsUpdated are the fields firing, retry_due and update_time of diagnosisv1.IncidentRecord_Group.
+	IsFiring, IsRetryDue bool
+	AlertsUpdated        int64
 	// FactsEnd is the end of the period of its facts. It is zero if there are none.
 	FactsEnd time.Time
 	// Remediated is the time at which its latest remediation started or ended. It is zero if there is none.
@@ -170,7 +170,7 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 		ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(), Stated: i.GetFeedback().GetServiceId(),
 		Severity: i.GetSeverity(), Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
 		Operations: r.GetOperations(), IsPaging: dispatch.IsPaging(i), IsChronic: i.GetChronic(),
-		IsFiring: r.GetGroup().GetFiring(), AlertsUpdated: r.GetGroup().GetUpdateTime(),
+		IsFiring: r.GetGroup().GetFiring(), IsRetryDue: r.GetGroup().GetRetryDue(), AlertsUpdated: r.GetGroup().GetUpdateTime(),
 	}
 
 	if d := i.GetDifference(); len(d.GetFacts()) > 0 {

@@ -486,8 +486,10 @@ type IncidentRecord_Group struct {
 	// The time of the latest attempt to explain the incident, and the number of attempts since it began to page.
 	ExplanationTime int64 `protobuf:"varint,5,opt,name=explanation_time,json=explanationTime,proto3" json:"explanation_time,omitempty"`
 	Explanations    int32 `protobuf:"varint,6,opt,name=explanations,proto3" json:"explanations,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Whether the latest attempt has failed for a transient reason, and is repeated without waiting for an update.
+	RetryDue      bool `protobuf:"varint,7,opt,name=retry_due,json=retryDue,proto3" json:"retry_due,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IncidentRecord_Group) Reset() {
@@ -562,11 +564,18 @@ func (x *IncidentRecord_Group) GetExplanations() int32 {
 	return 0
 }
 
+func (x *IncidentRecord_Group) GetRetryDue() bool {
+	if x != nil {
+		return x.RetryDue
+	}
+	return false
+}
+
 var File_triflow_diagnosis_v1_record_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xef\x0e\n" +
+	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\x8c\x0f\n" +
 	"\x0eIncidentRecord\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
@@ -604,7 +613,7 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\aoutcome\x18\x02 \x01(\v2*.triflow.diagnosis.v1.ReportOutcomeRequestR\aoutcome\x1aJ\n" +
 	"\bResource\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12 \n" +
-	"\vcriticality\x18\x02 \x01(\tR\vcriticality\x1a\xae\x02\n" +
+	"\vcriticality\x18\x02 \x01(\tR\vcriticality\x1a\xcb\x02\n" +
 	"\x05Group\x12\x16\n" +
 	"\x06alerts\x18\x01 \x01(\fR\x06alerts\x12K\n" +
 	"\x05links\x18\x02 \x03(\v25.triflow.diagnosis.v1.IncidentRecord.Group.LinksEntryR\x05links\x12\x16\n" +
@@ -612,7 +621,8 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\vupdate_time\x18\x04 \x01(\x03R\n" +
 	"updateTime\x12)\n" +
 	"\x10explanation_time\x18\x05 \x01(\x03R\x0fexplanationTime\x12\"\n" +
-	"\fexplanations\x18\x06 \x01(\x05R\fexplanations\x1a8\n" +
+	"\fexplanations\x18\x06 \x01(\x05R\fexplanations\x12\x1b\n" +
+	"\tretry_due\x18\a \x01(\bR\bretryDue\x1a8\n" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
