@@ -36,7 +36,8 @@ func (e Edit) RevertCommand() (c Command, omitted []string) {
 	case e.Operation == Updated:
 		return e.patchCommand()
 	case e.Operation == Created && !e.ReplacesObject():
-		return Command{"kubectl delete " + e.reference()}, nil
+		// A user may have deleted the object already, and a restart that follows must still run.
+		return Command{"kubectl delete " + e.reference() + " --ignore-not-found"}, nil
 	case r.Manifest == nil:
 		return nil, nil
 	case e.Operation == Deleted:

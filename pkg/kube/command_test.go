@@ -29,11 +29,11 @@ func TestRevertCommand(t *testing.T) {
 		},
 		"creation outside of namespaces": {
 			edit: Edit{Object: Object{Kind: "ClusterRole", Name: "system:a b"}, Operation: Created, Revert: &Revert{APIVersion: "rbac.authorization.k8s.io/v1"}},
-			want: "kubectl delete 'clusterrole/system:a b'",
+			want: "kubectl delete 'clusterrole/system:a b' --ignore-not-found",
 		},
 		"custom resource": {
 			edit: Edit{Object: Object{Kind: "Cluster", Namespace: "shop", Name: "db"}, Operation: Created, Revert: &Revert{APIVersion: "postgresql.cnpg.io/v1"}},
-			want: "kubectl delete cluster.postgresql.cnpg.io/db --namespace shop",
+			want: "kubectl delete cluster.postgresql.cnpg.io/db --namespace shop --ignore-not-found",
 		},
 		"deletion with a credential": {
 			edit:        Edit{Object: settings, Operation: Deleted, Revert: &Revert{Manifest: manifest, Omitted: []string{"data.PASSWORD"}}},

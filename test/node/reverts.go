@@ -29,7 +29,7 @@ func revertScenarios() []scenario {
 	return []scenario{
 		{
 			name: "quota-created", inject: "kubectl create quota pods --hard=pods=2; sleep 40; " + newImage, kept: hasNewImage,
-			object: "ResourceQuota/pods", command: "kubectl delete resourcequota/pods --namespace quota-created && kubectl rollout restart", isFixed: true,
+			object: "ResourceQuota/pods", command: "kubectl delete resourcequota/pods --namespace quota-created --ignore-not-found && kubectl rollout restart", isFixed: true,
 		},
 		{
 			name: "webhook-removed", inject: unreachableWebhook("ValidatingWebhookConfiguration", "webhook-removed") + "; " + newImage + replace, kept: hasNewImage,
