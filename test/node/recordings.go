@@ -57,6 +57,12 @@ func recordings() []recording {
 			title: "Pod resize/api-5bd66dbdd-fmffm has a faulty change of resources.limits.cpu",
 		},
 
+		// The node was overloaded, and the service was so new that no earlier request had a usual duration.
+		{
+			name: "job-after-noise", paths: []string{"testdata/job-after-noise.jsonl.zst"}, incidents: 1,
+			title: "Requests spend more time in api since Job job-created/reindex was created",
+		},
+
 		// Lookups of the Service failed between its deletion and its creation, so the fault began before the creation.
 		{
 			name: "service-recreated-slowly", paths: []string{"testdata/service-recreated-slowly.jsonl.zst"}, incidents: 1,

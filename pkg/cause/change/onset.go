@@ -101,37 +101,37 @@ func (a *analysis) stepOfDelay() evidence.Time {
 
 	fault := a.diagnosis.Window.Fault
 
-	latency := a.chargedLatency()
-	if latency == nil {
+	delay := a.largestDelay()
+	if delay == nil {
 		return a.onset
 	}
 
+	latency := delay.Series
 	step := changePoint(latency, fault)
 
 	// The window before the step may have both levels.
-	usual := meanIn(latency, evidence.Range{End: fault.Start})
 	before := meanIn(latency, evidence.Range{Start: fault.Start, End: step.Add(-evidence.Resolution)})
 	after := meanIn(latency, evidence.Range{Start: step, End: fault.End})
 
-	if before == 0 || before >= grossFactor*usual || after < minFactor*before {
+	if before == 0 || before >= grossFactor*delay.UsualSeconds || after < minFactor*before {
 		return a.onset
 	}
 	return step
 }
 
-// chargedLatency returns the latency of the requests with the largest delay that is charged to the cause, or nil.
-func (a *analysis) chargedLatency() (latency *evidence.Series) {
+// largestDelay returns the fact with the largest delay that is charged to the cause, or nil. Its series is a latency.
+func (a *analysis) largestDelay() (delay *fact.Fact) {
 	var most float64
 
 	for _, f := range a.diagnosis.Facts.Facts {
 		isLatency := f.Series != nil && f.Series.Signal == evidence.Latency
 
 		if f.Source == fact.Ledger && f.Entity == a.cause.Entity && isLatency && f.Harm > most {
-			latency = f.Series
+			delay = f
 			most = f.Harm
 		}
 	}
-	return latency
+	return delay
 }
 
 // changePoint returns the most likely time within a fault at which a latency rose. That is the minimum of the cumulative deviation

@@ -2,7 +2,6 @@ package change
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -21,14 +20,11 @@ func TestOnlyAMinorSlowdownHasALaterStep(t *testing.T) {
 	for firstSeconds, want := range map[float64]evidence.Time{0.2: step, 0.8: onset} {
 		latency := &evidence.Series{Signal: evidence.Latency}
 
-		for at := onset.Add(-time.Minute); at <= end; at = at.Add(evidence.Resolution) {
-			seconds := 0.1
-
-			switch {
-			case at > step:
+		// A new service has no timed requests before the fault.
+		for at := onset.Add(evidence.Resolution); at <= end; at = at.Add(evidence.Resolution) {
+			seconds := firstSeconds
+			if at > step {
 				seconds = 3
-			case at > onset:
-				seconds = firstSeconds
 			}
 
 			latency.Times = append(latency.Times, at)
@@ -37,7 +33,7 @@ func TestOnlyAMinorSlowdownHasALaterStep(t *testing.T) {
 
 		a := analysis{cause: result.Cause{Entity: "db"}, onset: onset}
 		a.diagnosis.Window.Fault = evidence.Range{Start: onset, End: end}
-		a.diagnosis.Facts.Facts = []*fact.Fact{{Source: fact.Ledger, Entity: "db", Harm: 1, Series: latency}}
+		a.diagnosis.Facts.Facts = []*fact.Fact{{Source: fact.Ledger, Entity: "db", Harm: 1, UsualSeconds: 0.1, Series: latency}}
 
 		assert.Equal(t, want, a.stepOfDelay(), firstSeconds)
 	}

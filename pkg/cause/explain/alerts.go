@@ -206,6 +206,10 @@ func (c *Case) factsOf(a *alert.Alert, compared *Comparison) []*fact.Fact {
 	}
 	f.IsJob = a.IsOfJobs() && a.OwnerID == a.ServiceID
 
+	if a.Total.Timed > 0 {
+		f.UsualSeconds = a.Total.UsualSeconds / a.Total.Timed
+	}
+
 	if a.Metric != "" {
 		f.Caller = compared.Resolve(a.ServiceID, "")
 	}
@@ -327,13 +331,10 @@ func seriesOf(a *alert.Alert) *evidence.Series {
 		s.Signal = evidence.Latency
 	}
 
-	for _, p := range a.Points {
-		value := p.Share()
-		if a.Kind == detect.Slow {
-			value = p.Seconds / max(1, p.Timed)
-		}
+	harm := incident.Harm{Key: incident.Key{Kind: a.Kind}}
 
-		if p.Requests > 0 {
+	for _, p := range a.Points {
+		if value, isKnown := harm.Value(p.Tally); isKnown {
 			s.Times = append(s.Times, evidence.Time(p.Time))
 			s.Values = append(s.Values, value)
 		}

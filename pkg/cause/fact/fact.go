@@ -56,6 +56,8 @@ type Fact struct {
 	Strength float64 `json:"strength"`
 	// FailedSeconds is the mean duration of the work that fails, or 0 if it is unknown.
 	FailedSeconds float64 `json:"failedSeconds,omitempty"`
+	// UsualSeconds is the mean duration of the work of an alert without the fault, or 0 if it is unknown.
+	UsualSeconds float64 `json:"usualSeconds,omitempty"`
 	// IsJob is true if no caller waits for the harmed work.
 	IsJob bool `json:"isJob,omitempty"`
 	// IsEarly is true for calls that fail within their usual time, while their target is not slower than before.
