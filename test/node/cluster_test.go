@@ -76,8 +76,9 @@ func install(t *testing.T, namespaces []string) *cluster {
 
 	values, err := json.Marshal(map[string]any{
 		"image": map[string]any{"repository": "triflow", "tag": "node"},
-		// With its usual CPU request, Triflow would slow the applications down while it analyzes many incidents.
-		"resources":     map[string]any{"requests": map[string]string{"cpu": "100m"}},
+		// A CPU request is a scheduling weight. With more than the applications' 10m, Triflow would slow them down while it
+		// analyzes many incidents. It still gets all the time that they leave.
+		"resources":     map[string]any{"requests": map[string]string{"cpu": "2m"}},
 		"remediation":   map[string]any{"namespaces": namespaces, "rights": map[string]bool{"admission": true, "permissions": true, "data": true, "cluster": true}},
 		"networkPolicy": map[string]bool{"enabled": true},
 		"env": map[string]string{

@@ -87,8 +87,10 @@ func revertScenarios() []scenario {
 		{
 			name: "job-created", values: "services: {api: {settings: {WORK: 10}, resources: {limits: {cpu: 100m}}}}",
 			harmless: newGreeting, kept: hasNewGreeting, object: "Job/reindex", isFixed: true,
+			// Without a CPU request, the Job would hardly run on a busy node, and harm nothing.
 			inject: "kubectl create job reindex --image=test.example/app:1.0.0 --dry-run=client -o json | " +
-				`jq '.spec.template.spec.containers[0].args = ["load", "http://api:8080/order"]' | kubectl create -f -`,
+				`jq '.spec.template.spec.containers[0] += {args: ["load", "http://api:8080/order"], resources: {requests: {cpu: "10m"}}}' | ` +
+				"kubectl create -f -",
 		},
 		{
 			name: "file-line", values: "services: {web: {file: 'http://api:8080/order'}}", harmless: newImage + "; kubectl rollout status deployment api", kept: hasNewImage,
