@@ -133,6 +133,22 @@ func (t *Tally) Excess() float64 { return max(0, t.Harmed-t.Expected) }
 // Share returns the part of the requests that is harmed, from 0 to 1.
 func (t *Tally) Share() float64 { return min(1, ratio(t.Harmed, t.Requests)) }
 
+// Mean returns the mean duration of the timed requests in seconds, or 0 if there are none.
+func (t *Tally) Mean() float64 { return ratio(t.Seconds, t.Timed) }
+
+// UsualMean returns the Mean that the profile expects.
+func (t *Tally) UsualMean() float64 { return ratio(t.UsualSeconds, t.Timed) }
+
+// Value returns the figure that shows a kind of harm: Mean for Slow, and Share for any other kind. It returns false if no
+// request contributes to that figure.
+func (t *Tally) Value(kind Kind) (float64, bool) {
+	if kind == Slow {
+		return t.Mean(), t.Timed > 0
+	}
+
+	return t.Share(), t.Requests > 0
+}
+
 // Slowdown returns the geometric mean of the factors by which the requests are slower than usual.
 func (t *Tally) Slowdown() float64 { return math.Exp(ratio(t.LogFactor, t.Timed)) }
 

@@ -51,7 +51,7 @@ func (i Impact) Chart() *Chart {
 	chart.UsualLow, chart.UsualHigh = worst.usualRange()
 
 	for _, p := range worst.Main.Points {
-		value, ok := worst.Value(p.Tally)
+		value, ok := p.Value(worst.Kind)
 		if !ok {
 			continue
 		}
@@ -83,7 +83,7 @@ func (h *Harm) usualRange() (low, high float64) {
 	var values []float64
 
 	for _, p := range h.Main.Points {
-		if value, ok := h.Value(p.Tally); ok && p.Time <= h.Main.Start {
+		if value, ok := p.Value(h.Kind); ok && p.Time <= h.Main.Start {
 			values = append(values, value)
 		}
 	}
@@ -127,7 +127,7 @@ func (h *Harm) Title() string {
 	return h.Name() + ": " + strings.ReplaceAll(string(h.Kind), "_", " ")
 }
 
-// Unit returns the UCUM unit of Value.
+// Unit returns the UCUM unit of the series of the harm.
 func (h *Harm) Unit() string {
 	if h.Kind == detect.Slow {
 		return "s"
@@ -136,22 +136,11 @@ func (h *Harm) Unit() string {
 	return "1"
 }
 
-// Value returns the value of the series of the harm for some requests. It returns false if there are none.
-func (h *Harm) Value(t detect.Tally) (float64, bool) {
-	if h.Kind != detect.Slow {
-		return t.Share(), t.Requests > 0
-	}
-	if t.Timed <= 0 {
-		return 0, false
-	}
-
-	return t.Seconds / t.Timed, true
-}
-
-// Usual returns the value that the profile expects.
+// Usual returns the value of the series of the harm that the profile expects.
 func (h *Harm) Usual() float64 {
 	t := h.Main.Total
-	usual, _ := h.Value(detect.Tally{Requests: t.Requests, Harmed: t.Expected, Timed: t.Timed, Seconds: t.UsualSeconds})
+	expected := detect.Tally{Requests: t.Requests, Harmed: t.Expected, Timed: t.Timed, Seconds: t.UsualSeconds}
+	usual, _ := expected.Value(h.Kind)
 
 	return usual
 }

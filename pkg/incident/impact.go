@@ -167,7 +167,7 @@ func (h *Harm) String() string {
 		return h.Name() + " has the symptom " + strings.ReplaceAll(string(h.Kind), "_", " ") + "."
 	case h.Kind == detect.Slow && t.Timed > 0:
 		const format = "%.0f %s took %s on average instead of %s."
-		return fmt.Sprintf(format, t.Timed, h.subject(), phrase.Seconds(t.Seconds/t.Timed), phrase.Seconds(t.UsualSeconds/t.Timed))
+		return fmt.Sprintf(format, t.Timed, h.subject(), phrase.Seconds(t.Mean()), phrase.Seconds(t.UsualMean()))
 	}
 
 	return fmt.Sprintf("%.0f of %.0f %s %s.", t.Harmed, t.Requests, h.subject(), h.outcome())

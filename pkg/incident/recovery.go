@@ -61,7 +61,7 @@ type Recovery struct {
 type Signal struct {
 	*Harm
 	State RecoveryState
-	// During is the value before the fix, and Current the latest one, as in Harm.Value. Current requires HasCurrent.
+	// During is the value before the fix, and Current the latest one, as in detect.Tally.Value. Current requires HasCurrent.
 	During, Current float64
 	HasCurrent      bool
 	// IsNew is true if the harm began after the fix. IsWorse is true if it clearly exceeds all such harm before the fix.
@@ -155,7 +155,8 @@ func (c RecoveryCheck) signal(h *Harm, own []*Harm) Signal {
 		end = min(end, c.Since)
 	}
 
-	s.During, _ = h.Value(h.between(h.Start, end))
+	during := h.between(h.Start, end)
+	s.During, _ = during.Value(h.Kind)
 
 	from := max(c.Since, c.Updated-recentTime.Milliseconds())
 	if h.Resolved != 0 {
@@ -163,7 +164,7 @@ func (c RecoveryCheck) signal(h *Harm, own []*Harm) Signal {
 	}
 
 	recent := h.between(from, c.Now)
-	s.Current, s.HasCurrent = h.Value(recent)
+	s.Current, s.HasCurrent = recent.Value(h.Kind)
 
 	if c.Since != 0 && h.Resolved == 0 && h.CountsRequests() && recent.Harmed >= minWorseRequests {
 		s.IsWorse = s.exceeds(c.peakBefore(h, own))
@@ -193,7 +194,7 @@ func (c RecoveryCheck) peakBefore(h *Harm, own []*Harm) (peak float64) {
 		}
 
 		for _, p := range earlier.Main.Points {
-			if value, _ := earlier.Value(p.Tally); earlier.Start < p.Time && p.Time <= c.Since {
+			if value, _ := p.Value(earlier.Kind); earlier.Start < p.Time && p.Time <= c.Since {
 				peak = max(peak, value)
 			}
 		}

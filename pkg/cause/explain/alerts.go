@@ -203,12 +203,9 @@ func (c *Case) factsOf(a *alert.Alert, compared *Comparison) []*fact.Fact {
 	f := &fact.Fact{
 		Source: fact.Detector, Entity: compared.Resolve(a.OwnerID, a.ClientID), Caller: compared.Resolve(a.ClientID, ""),
 		Harm: harmOf(a), Strength: 1, Text: a.Statement, Onset: evidence.Time(a.Start).Add(-a.Lag), Series: seriesOf(a),
+		UsualSeconds: a.Total.UsualMean(),
 	}
 	f.IsJob = a.IsOfJobs() && a.OwnerID == a.ServiceID
-
-	if a.Total.Timed > 0 {
-		f.UsualSeconds = a.Total.UsualSeconds / a.Total.Timed
-	}
 
 	if a.Metric != "" {
 		f.Caller = compared.Resolve(a.ServiceID, "")
@@ -331,10 +328,8 @@ func seriesOf(a *alert.Alert) *evidence.Series {
 		s.Signal = evidence.Latency
 	}
 
-	harm := incident.Harm{Key: incident.Key{Kind: a.Kind}}
-
 	for _, p := range a.Points {
-		if value, isKnown := harm.Value(p.Tally); isKnown {
+		if value, isKnown := p.Value(a.Kind); isKnown {
 			s.Times = append(s.Times, evidence.Time(p.Time))
 			s.Values = append(s.Values, value)
 		}

@@ -350,6 +350,21 @@ func TestFailingCallsHaveAChart(t *testing.T) {
 	assert.NotNil(t, newShop(a).explain().Causes[0].Evidence[0].Series)
 }
 
+func TestLatencyChartOmitsWindowsWithoutTimedRequests(t *testing.T) {
+	a := failures("GET /cart", "orders", 10)
+	a.Kind = detect.Slow
+	a.Points = []alert.Point{
+		{Time: a.Start, Tally: detect.Tally{Requests: 20}},
+		{Time: a.Last, Tally: detect.Tally{Requests: 20, Harmed: 10, Timed: 20, Seconds: 30}},
+	}
+
+	series := seriesOf(a)
+
+	require.NotNil(t, series)
+	assert.Equal(t, []evidence.Time{evidence.Time(a.Last)}, series.Times)
+	assert.Equal(t, []float64{1.5}, series.Values)
+}
+
 func TestSilentReplicaNeedsHarmOfItsService(t *testing.T) {
 	failedCalls := measuredFailures("front")
 	failedCalls.Class = detect.Call
