@@ -223,6 +223,26 @@ func TestRetryOfAnExplanationSurvivesARestart(t *testing.T) {
 	require.Equal(t, "payment", f.incidents()[0].GetCauses()[0].GetService())
 }
 
+func TestFeedbackCancelsTheRetryOfAnExplanation(t *testing.T) {
+	f := newFixture(t)
+	f.stores.before = func(context.Context) error { return status.Error(codes.Unavailable, "no active instance") }
+
+	f.loop.judge(t, 0, checkout.start+fireDelay, checkout)
+	f.Step(t.Context())
+	require.True(t, f.records()[0].GetGroup().GetRetryDue())
+
+	require.NoError(t, f.db.Edit(tenantName, f.incidents()[0].GetId(), epoch, func(r *diagnosisv1.IncidentRecord) error {
+		r.Incident.Feedback = &diagnosisv1.Feedback{}
+		return nil
+	}))
+
+	f.stores.before = nil
+	f.drain()
+
+	require.False(t, f.records()[0].GetGroup().GetRetryDue())
+	require.Empty(t, f.incidents()[0].GetCauses())
+}
+
 func TestExplanationIsRepeatedAfterConsecutiveFailovers(t *testing.T) {
 	f := newFixture(t)
 	failovers := 4
