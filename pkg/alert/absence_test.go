@@ -133,3 +133,17 @@ func TestOutageOfAllTelemetryResolvesNoAlert(t *testing.T) {
 	assert.False(t, lost.IsFiring())
 	assert.True(t, only(t, s.named("POST /checkout", detect.Failed)).IsFiring())
 }
+
+func TestStoppedJobIsNeverReportedAsRecovered(t *testing.T) {
+	job := route{name: "outbox", perWindow: 1, seconds: 0.1, isJob: true}
+	requests := checkout().with(func(r *route) { r.perWindow = 1; r.isExact = true })
+
+	s := afterHealthyTime(requests, job)
+	s.run(7*detect.Day, requests)
+
+	a := only(t, s.named("outbox", detect.StoppedWork))
+	assert.True(t, a.IsFiring())
+
+	s.run(2*detect.Day, requests)
+	assert.True(t, a.Adopted)
+}

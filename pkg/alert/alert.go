@@ -54,8 +54,10 @@ type Alert struct {
 	// Interval is the time between the points of the metric that shows the harm, and so the uncertainty of Start and Last. It
 	// is 0 for other telemetry.
 	Interval time.Duration
-	// Adopted is true if the alert has resolved because its harm has lasted for a day.
+	// Adopted is true if the alert has resolved without a recovery, because its harm has become the usual level.
 	Adopted bool
+	// IsDaily is true if the alert is a notice only because earlier days had the same harm at this time.
+	IsDaily bool
 	// IsHeld is true if the harm has ended, and the alert still fires only because a short burst tends to return.
 	IsHeld bool
 
@@ -102,6 +104,11 @@ func (a *Alert) Pages() bool { return a.Severity > Notice }
 
 // Duration returns the time from the first to the latest harm.
 func (a *Alert) Duration() time.Duration { return time.Duration(a.Last-a.Start) * time.Millisecond }
+
+// HasSurged reports whether many requests are harmed now, and a far larger share of them than during the alert as a whole.
+func (a *Alert) HasSurged() bool {
+	return a.Recent.Share() >= max(criticalShare, surgeFactor*a.Total.Share()) && a.Recent.Excess() >= fewRequests
+}
 
 // IsSymptom reports whether the alert only shows that its service is affected, and charges nobody.
 func (a *Alert) IsSymptom() bool {

@@ -21,6 +21,8 @@ const (
 	criticalShare = 0.25
 	lastingShare  = 0.05
 	lastingTime   = 5 * time.Minute
+	// surgeFactor is the multiple of its earlier share from which harm is another outage.
+	surgeFactor = 2
 	// imminentTime is the time whose requests count for a first page, so that an escalation does not follow at once.
 	imminentTime = 20 * time.Second
 	// nearlyAll is the share of calls from which they no longer work, whatever their request reports.

@@ -110,3 +110,13 @@ func TestMessageThatReturnsAfterAPauseKeepsItsAlertOpen(t *testing.T) {
 
 	assert.True(t, only(t, s.alerts).IsFiring())
 }
+
+func TestExceptionNeverBecomesUsual(t *testing.T) {
+	quiet := checkout().with(func(r *route) { r.perWindow = 1; r.isExact = true })
+
+	s := afterHealthyTime(quiet)
+	s.logs = []string{"SMTPException: relay access denied"}
+	s.run(30*time.Hour, quiet)
+
+	assert.True(t, only(t, s.alerts).IsFiring())
+}

@@ -29,7 +29,8 @@ const (
 
 	// namesLifetime is the time for which one identity table is used.
 	namesLifetime = 30 * time.Second
-	// maxTests limits the pending and firing alerts of a tenant. Further harm starts no test.
+	// maxTests limits the pending and firing alerts of a tenant. At that limit, idle pending tests end, and further harm starts a
+	// test only if that has made room.
 	maxTests = 20_000
 )
 
@@ -73,6 +74,8 @@ func (l *Loop) Step(w *detect.Window) *Update {
 	l.Time = w.End
 	u := &Update{Time: w.End}
 
+	l.makeRoom(u)
+
 	observations := l.Detector.Step(w, l.subjects())
 	for i := range observations {
 		l.apply(&observations[i], u)
@@ -88,7 +91,7 @@ func (l *Loop) Step(w *detect.Window) *Update {
 	}
 
 	l.removeEnded(u)
-	l.Detector.Learn(l.isSuspect)
+	l.Detector.Learn(l.learningOf)
 
 	return l.report(u)
 }
@@ -124,6 +127,21 @@ func (l *Loop) subjects() []detect.Subject {
 	}
 
 	return subjects
+}
+
+// makeRoom ends the pending tests without recent harm if there are too many tests. They would keep an outage from starting its own.
+func (l *Loop) makeRoom(u *Update) {
+	if len(l.Tests) < maxTests {
+		return
+	}
+
+	for _, t := range l.Tests {
+		if !t.isFiring() && t.pauseAt(l.Time) > maxSteadyPause {
+			l.end(t, u)
+		}
+	}
+
+	l.removeEnded(u)
 }
 
 // apply gives an observation to the test of its subject, which it starts if necessary.
@@ -178,9 +196,7 @@ func (l *Loop) advance(t *test, u *Update) {
 		t.IsHeld = t.hasEnded(l.Time)
 		l.escalate(t, u)
 	case t.isDue(l.Time):
-		if t.IsDaily = l.History.isDaily(t); !t.IsDaily {
-			l.fire(t, u)
-		}
+		l.fire(t, u)
 	}
 }
 
@@ -222,6 +238,12 @@ func (l *Loop) addEarlierPoints(t *test) {
 
 func (l *Loop) escalate(t *test, u *Update) {
 	severity := t.grade()
+
+	t.IsDaily = severity > Notice && !t.Pages() && !t.HasSurged() && l.History.isDaily(t)
+	if t.IsDaily {
+		severity = Notice
+	}
+
 	if severity <= t.Severity {
 		return
 	}
@@ -237,14 +259,12 @@ func (l *Loop) end(t *test, u *Update) {
 	t.Resolved = l.Time
 	delete(l.bySubject, t.Subject)
 
-	if t.isFiring() || t.IsDaily {
-		l.History.add(t)
-	}
 	if !t.isFiring() {
 		return
 	}
 
-	t.Adopted = t.StateSeverity == 0 && t.Duration() >= detect.Day-time.Minute && t.Healthy.Share() >= t.Total.Share()/2
+	l.History.add(t)
+	t.Adopted = t.isAdopted()
 
 	u.HasChanged = true
 	u.Alerts = append(u.Alerts, t.clone())
@@ -290,24 +310,33 @@ func (l *Loop) removeEnded(u *Update) {
 	})
 }
 
-// isSuspect reports whether an alert may have disturbed a service at some time.
-func (l *Loop) isSuspect(service string, at int64) bool {
-	suspects := func(t *test) bool {
-		if len(t.Suspects) == 0 {
-			return false
+// learningOf returns what the profile may learn from a service at some time, given the alerts that may have disturbed it.
+func (l *Loop) learningOf(service string, at int64) detect.Learning {
+	learning := detect.LearnAll
+
+	for _, tests := range [][]*test{l.Tests, l.Cooling} {
+		for _, t := range tests {
+			learning = min(learning, t.learningOf(service, at))
 		}
-
-		limit := detect.Day
-		if !t.Pages() {
-			limit = maxNoticeSuspicion
-		}
-
-		_, isListed := slices.BinarySearch(t.Suspects, service)
-
-		return isListed && since(at, t.Start) < suspectBefore && since(t.Last, at) < suspectAfter && since(t.Start, at) < limit
 	}
 
-	return slices.ContainsFunc(l.Tests, suspects) || slices.ContainsFunc(l.Cooling, suspects)
+	return learning
+}
+
+func (t *test) learningOf(service string, at int64) detect.Learning {
+	_, isSuspect := slices.BinarySearch(t.Suspects, service)
+	if !isSuspect || since(at, t.Start) >= suspectBefore || since(t.Last, at) >= suspectAfter {
+		return detect.LearnAll
+	}
+
+	switch age := since(t.Start, at); {
+	case age < maxNoticeSuspicion, t.Pages() && age < detect.Day:
+		return detect.LearnNothing
+	case (t.Pages() || t.IsDaily) && !t.Kind.CanBecomeUsual():
+		return detect.LearnNoFailures
+	}
+
+	return detect.LearnAll
 }
 
 func (l *Loop) currentNames() *names {

@@ -2,6 +2,7 @@ package alert
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -374,4 +375,120 @@ func TestNightlySlowdownIsUsualFromTheThirdNight(t *testing.T) {
 	assert.True(t, pagesInNight(8))
 	assert.False(t, pagesInNight(8))
 	assert.True(t, pagesInNight(50), "it is far worse than usual")
+}
+
+// night runs ten minutes of some routes between two healthy hours, and skips the rest of the day. It returns the new alerts.
+func (s *simulation) night(healthy []route, faulty ...route) []*Alert {
+	before := len(s.alerts)
+
+	s.run(time.Hour, healthy...)
+	s.run(10*time.Minute, faulty...)
+	s.run(time.Hour, healthy...)
+	s.now += detect.Day - 130*time.Minute
+
+	return s.alerts[before:]
+}
+
+func TestOnlyTheSameOperationWithTheSameErrorIsDaily(t *testing.T) {
+	report := route{name: "GET /report", perWindow: 3, seconds: 0.04, message: "backup holds the lock"}
+	pay := report.with(func(r *route) { r.name = "POST /pay" })
+	expired := func(r route) route {
+		return r.with(func(r *route) { r.failing = 1; r.message = "certificate has expired" })
+	}
+
+	for _, c := range []struct {
+		name       string
+		thirdNight []route
+		wantPage   string
+	}{
+		{name: "the same failure", thirdNight: []route{report.failingBy(1), pay}},
+		{name: "another route", thirdNight: []route{report, pay.failingBy(1)}, wantPage: pay.name},
+		{name: "another error", thirdNight: []route{expired(report), pay}, wantPage: report.name},
+		{name: "another route beside the same failure", thirdNight: []route{report.failingBy(1), expired(pay)}, wantPage: pay.name},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newSimulation(1)
+			healthy := []route{report, pay}
+
+			for range 2 {
+				require.True(t, slices.ContainsFunc(s.night(healthy, report.failingBy(1), pay), (*Alert).Pages))
+			}
+
+			var paged []string
+
+			alerts := s.night(healthy, c.thirdNight...)
+			require.NotEmpty(t, alerts)
+
+			for _, a := range alerts {
+				if a.Pages() {
+					paged = append(paged, a.Name)
+				} else if a.Class == detect.Entry {
+					assert.True(t, a.IsDaily)
+				}
+			}
+
+			if c.wantPage == "" {
+				assert.Empty(t, paged)
+			} else {
+				assert.Contains(t, paged, c.wantPage)
+			}
+		})
+	}
+}
+
+func TestDailyFailureCannotGrowWithoutAPage(t *testing.T) {
+	s := newSimulation(1)
+	healthy := []route{checkout()}
+
+	var paged []bool
+	for _, share := range []float64{0.2, 0.2, 0.3, 0.3, 0.55} {
+		paged = append(paged, slices.ContainsFunc(s.night(healthy, checkout().failingBy(share)), (*Alert).Pages))
+	}
+
+	assert.Equal(t, []bool{true, true, false, false, true}, paged)
+}
+
+func TestFailuresNeverBecomeUsual(t *testing.T) {
+	quiet := checkout().with(func(r *route) { r.perWindow = 3 })
+
+	s := afterHealthyTime(quiet)
+	s.run(3*detect.Day, quiet.failingBy(0.52))
+
+	a := only(t, s.named(quiet.name, detect.Failed))
+	require.True(t, a.IsFiring())
+	assert.Equal(t, Critical, a.Severity)
+
+	s.run(time.Hour, quiet)
+	assert.False(t, a.IsFiring())
+	assert.False(t, a.Adopted)
+
+	// The profile has not learned the failures, so a smaller fault pages too.
+	s.run(5*time.Minute, quiet.failingBy(0.2))
+
+	alerts := s.named(quiet.name, detect.Failed)
+	require.Len(t, alerts, 2)
+	assert.True(t, alerts[1].Pages())
+}
+
+func TestLastingSlowdownIsAdoptedAlthoughAnotherRouteFails(t *testing.T) {
+	quiet := checkout().with(func(r *route) { r.perWindow = 3 })
+	other := quiet.with(func(r *route) { r.name = "GET /cart" })
+
+	s := afterHealthyTime(quiet, other)
+	s.run(26*time.Hour, quiet.slowerBy(8), other.failingBy(0.5))
+
+	assert.True(t, only(t, s.named(other.name, detect.Failed)).IsFiring())
+	assert.True(t, slices.ContainsFunc(s.named(quiet.name, detect.Slow), func(a *Alert) bool { return a.Adopted }))
+}
+
+func TestIdleTestsLeaveRoomForAnOutage(t *testing.T) {
+	s := afterHealthyTime(checkout())
+
+	for n := range maxTests {
+		o := &detect.Observation{Subject: detect.Subject{Operation: detect.Operation{Name: strconv.Itoa(n)}}}
+		s.loop.Tests = append(s.loop.Tests, newTest(o, s.loop.Time))
+	}
+
+	s.run(time.Minute, checkout().failingBy(1))
+	assert.NotEmpty(t, s.pages())
 }

@@ -96,8 +96,6 @@ type test struct {
 	Returns int
 	// IsLong is true if its latest harm, or other harm of the same service and owner at that time, was more than a burst.
 	IsLong bool
-	// IsDaily is true if the test would fire, but earlier days had the same harm at this time.
-	IsDaily bool
 	// Suspects lists the senders that are not learned while the alert fires, sorted.
 	Suspects []string
 }
@@ -270,6 +268,25 @@ func (t *test) isOver(now int64) bool {
 // hasEnded reports whether the requests since the last harm show that it has ended. Without requests, nothing does.
 func (t *test) hasEnded(now int64) bool {
 	return t.pauseAt(now) > t.quietTime() && t.Seen > t.Last && !t.mayBeSpared() && !t.isStillSlow()
+}
+
+// isAdopted reports whether a test that ends does so without a recovery.
+func (t *test) isAdopted() bool {
+	if t.Duration() < detect.Day-time.Minute {
+		return false
+	}
+
+	// The profile forgets an operation that has been absent for long, and then no longer tests it.
+	if t.Kind == detect.Silence || t.Kind == detect.StoppedWork {
+		return t.Duration() >= detect.Retention-time.Minute
+	}
+
+	// The profile has changed meanwhile, so only the durations show whether the requests are still slow.
+	if t.Kind == detect.Slow && t.Healthy.Mean() > (t.Total.Mean()+t.Total.UsualMean())/2 {
+		return true
+	}
+
+	return t.Kind.CanBecomeUsual() && t.StateSeverity == 0 && t.Healthy.Share() >= t.Total.Share()/2
 }
 
 // hasClearlyEnded is like hasEnded, but also needs many requests that the fault would have harmed.

@@ -86,22 +86,27 @@ func (op *operation) isExpected(now int64) bool {
 	}
 }
 
+// silence returns the subject of the test for the absence of an operation.
+func (op *operation) silence() Subject {
+	if op.Key.Class == Request {
+		return Subject{op.Key, Harm{Kind: Silence, Owner: op.Key.Service}}
+	}
+
+	return Subject{op.Key, Harm{Kind: StoppedWork, Owner: op.Key.Service}}
+}
+
 // testSilence tests whether an operation has stopped. The demand for its service decides what that means.
 func (w *window) testSilence(op *operation) []*Observation {
 	service := op.Key.Service
 
-	stopped := &Observation{Subject: Subject{op.Key, Harm{Kind: StoppedWork, Owner: service}}, Windows: w.gap}
+	stopped := &Observation{Subject: op.silence(), Windows: w.gap}
 	lost := &Observation{Subject: Subject{op.Key, Harm{Kind: LostTelemetry, Owner: service}}, Windows: w.gap, PageAfter: Never}
-
-	isWhole := op.Key.Class == Request
-	if isWhole {
-		stopped.Kind = Silence
-	}
 
 	stopped.refute()
 	lost.refute()
 
 	d := w.demandFor(service)
+	isWhole := op.Key.Class == Request
 	isCalled := isWhole && d.calls > usualShare*op.Requests
 
 	switch {

@@ -256,20 +256,23 @@ func (w *window) countDelivery(s *summary.Sample) {
 	}
 }
 
-// learn adds the window to the profile, for the services that were healthy.
-func (w *window) learn(isHealthy func(service string) bool) {
-	healthy := map[*service]bool{}
+// learn adds the window to the profile, as far as learningOf allows that for each service.
+func (w *window) learn(learningOf func(service string, at int64) Learning) {
+	learning := map[*service]Learning{}
 
 	for _, s := range w.profile.Services {
-		if s.First <= w.End && isHealthy(s.ID) {
-			healthy[s] = true
-			s.learn(w)
+		if s.First <= w.End {
+			learning[s] = learningOf(s.ID, w.End)
+		}
+
+		if learning[s] != LearnNothing {
+			s.learn(w, learning[s])
 		}
 	}
 
 	for _, c := range w.operations {
-		if op := c.op; healthy[op.service] {
-			op.learn(c)
+		if op := c.op; learning[op.service] != LearnNothing {
+			op.learn(c, learning[op.service])
 			op.Rhythm.learn(op.service.Clock, c.requests > 0)
 		}
 	}

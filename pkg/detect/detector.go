@@ -194,9 +194,9 @@ func (w *window) release() []Observation {
 
 func (w *window) observe(o *Observation) { w.observations = append(w.observations, *o) }
 
-// Learn adds the windows that are LearningDelay old to the profile. It must follow each Step. It leaves out the services
-// for which isSuspect is true at the time of a window.
-func (d *Detector) Learn(isSuspect func(service string, at int64) bool) {
+// Learn adds the windows that are LearningDelay old to the profile. It must follow each Step. learningOf restricts
+// that for a service at the time of a window.
+func (d *Detector) Learn(learningOf func(service string, at int64) Learning) {
 	now := d.Latest
 
 	due := now - LearningDelay.Milliseconds()
@@ -207,11 +207,11 @@ func (d *Detector) Learn(isSuspect func(service string, at int64) bool) {
 	for _, w := range d.recent {
 		if d.Learned < w.End && w.End <= due {
 			d.Learned = w.End
-			w.learn(func(service string) bool { return !isSuspect(service, w.End) })
+			w.learn(learningOf)
 		}
 	}
 
-	d.Metrics.learn(now, isSuspect)
+	d.Metrics.learn(now, learningOf)
 
 	// A long time without telemetry teaches nothing, so it discounts the profile only once.
 	if now-d.Aged >= time.Hour.Milliseconds() {

@@ -341,12 +341,12 @@ func (m *metrics) testGauges(w *window, watched []Subject) {
 }
 
 // learn adds the healthy levels to the usual ranges. A high level waits for the result of its test.
-func (m *metrics) learn(now int64, isSuspect func(service string, at int64) bool) {
+func (m *metrics) learn(now int64, learningOf func(service string, at int64) Learning) {
 	for _, g := range m.Gauges {
 		for len(g.Unlearned) > 0 && elapsed(g.Unlearned[0].Time, now) >= LearningDelay {
 			l := g.Unlearned[0]
 
-			if !isSuspect(g.Subject.Service, l.Time) {
+			if learningOf(g.Subject.Service, l.Time).allows(g.Subject.Kind) {
 				if l.IsBad && g.IsWatched && len(g.Unlearned) <= maxUnlearned {
 					break
 				}

@@ -62,7 +62,7 @@ func (s *service) isRare(message uint64) bool {
 	return s.Logs[message] < rareLogShare*max(1, s.Windows)
 }
 
-func (s *service) learnLogs(logs []*summary.Sample) {
+func (s *service) learnLogs(logs []*summary.Sample, learning Learning) {
 	if len(logs) == 0 {
 		return
 	}
@@ -71,7 +71,10 @@ func (s *service) learnLogs(logs []*summary.Sample) {
 	isLearned := map[uint64]bool{}
 
 	for _, l := range logs {
-		if message := messageOf(l); !isLearned[message] {
+		message := messageOf(l)
+		isAllowed := learning.allows(NewErrorLog) || !s.isRare(message)
+
+		if isAllowed && !isLearned[message] {
 			hasRare = hasRare || s.isRare(message)
 			isLearned[message] = true
 

@@ -230,7 +230,7 @@ func (e *measured) testSilence(w *window, id string, states *state.Tracker) {
 	switch {
 	case states.AwaitsStatus(id, e.Last, w.End):
 		return
-	case silence < Day && states.FailsScrapes(id, w.End) && !states.WasReduced(id, e.Last):
+	case states.FailsScrapes(id, w.End) && !states.WasReduced(id, e.Last):
 		o.Kind = Silence
 		o.State.Severity = "warning"
 		o.Statement = nameOf(id) + " has stopped reporting requests, and its scrapes fail."
@@ -256,7 +256,7 @@ func (m *metrics) age(now int64, factor float64) {
 	for id, e := range m.Entities {
 		maps.DeleteFunc(e.Instances, func(_ string, s span) bool { return elapsed(s.Last, now) > max(time.Hour, minGapFactor*e.LongestGap) })
 
-		if len(e.Instances) == 0 && elapsed(e.Last, now) > Day {
+		if len(e.Instances) == 0 && elapsed(e.Last, now) > Retention {
 			delete(m.Entities, id)
 		}
 	}

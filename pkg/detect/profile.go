@@ -307,7 +307,7 @@ func (op *operation) recentRate() float64 {
 }
 
 // learn adds the counts of a healthy window. The clock of its service must include that window.
-func (op *operation) learn(c *counts) {
+func (op *operation) learn(c *counts, learning Learning) {
 	op.Rate = op.Rate*math.Pow(1-rateForgetting, op.service.Clock-op.RateTime) + rateForgetting*max(0, c.requests-c.failed)
 	op.RateTime = op.service.Clock
 
@@ -315,12 +315,9 @@ func (op *operation) learn(c *counts) {
 		return
 	}
 
+	op.learnHarms(c, learning)
 	op.Requests += c.requests
 	op.Background += c.background
-
-	for _, h := range c.harms {
-		addTo(&op.Harmed, h.Harm, h.count)
-	}
 
 	for _, callee := range c.callees {
 		addTo(&op.Callees, callee.key, callee.count)
@@ -332,6 +329,24 @@ func (op *operation) learn(c *counts) {
 
 	if len(c.owners) > 0 {
 		op.learnDurations(c)
+	}
+}
+
+// learnHarms must precede the addition of the requests of a window.
+func (op *operation) learnHarms(c *counts, learning Learning) {
+	if learning != LearnAll {
+		// The other harms keep their usual shares.
+		for h, count := range op.Harmed {
+			if !learning.allows(h.Kind) {
+				op.Harmed[h] += c.requests * ratio(count, op.Requests)
+			}
+		}
+	}
+
+	for _, h := range c.harms {
+		if learning.allows(h.Kind) {
+			addTo(&op.Harmed, h.Harm, h.count)
+		}
 	}
 }
 
@@ -393,7 +408,7 @@ func scale[K comparable](counts map[K]float64, factor float64) {
 
 // age multiplies all counts by a factor, and forgets whatever has not been seen for long.
 func (p *Profile) age(now int64, factor float64) {
-	oldest := now - retention.Milliseconds()
+	oldest := now - Retention.Milliseconds()
 
 	p.Operations = slices.DeleteFunc(p.Operations, func(op *operation) bool { return op.Last < oldest })
 	p.Services = slices.DeleteFunc(p.Services, func(s *service) bool { return s.Last < oldest })

@@ -13,7 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/summary"
 )
 
-// Day is the time after which harm that stays is taken as intended.
+// Day is the time after which a lasting change of latency or traffic is taken as intended.
 const Day = 24 * time.Hour
 
 const windowsPerDay = float64(Day / eventtime.Step)
@@ -187,7 +187,7 @@ func (s *service) replica(name string, now int64) *replica {
 }
 
 // learn adds a healthy window.
-func (s *service) learn(w *window) {
+func (s *service) learn(w *window, learning Learning) {
 	windows := min(w.gap, float64(maxLearnedGap/eventtime.Step))
 	s.Clock += windows
 	s.Windows += windows
@@ -201,7 +201,7 @@ func (s *service) learn(w *window) {
 		r.Rhythm.learn(s.Clock, countOf(c.replicas, r.Name) > 0)
 	}
 
-	s.learnLogs(c.logs)
+	s.learnLogs(c.logs, learning)
 }
 
 func (s *service) age(now int64, factor float64) {
@@ -248,7 +248,10 @@ func (w *window) testServices(watched []Subject) {
 		}
 
 		for _, op := range s.operations {
-			if op.isExpected(w.End) {
+			// An operation is missed for as long as the profile has it, however old its rhythm has become.
+			isMissed := w.End-op.Last > time.Hour.Milliseconds() && isWatched[op.silence()]
+
+			if isMissed || op.isExpected(w.End) {
 				for _, o := range w.testSilence(op) {
 					report(o)
 				}

@@ -79,8 +79,8 @@ const (
 	referenceTime = 6 * time.Hour
 	// halfLife is far longer than drift or a creeping slowdown, so neither becomes normal.
 	halfLife = 48 * time.Hour
-	// retention is the time after which an absent operation is forgotten. It includes the same weekday.
-	retention = 8 * 24 * time.Hour
+	// Retention is the time after which an absent operation is forgotten. It includes the same weekday.
+	Retention = 8 * 24 * time.Hour
 	// forgottenCount is the count below which a harm or a log message is forgotten.
 	forgottenCount = 0.05
 	// rateForgetting is per window, so that a recent rate covers about 3 minutes.

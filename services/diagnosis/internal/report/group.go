@@ -46,6 +46,7 @@ func SetGroup(record *diagnosisv1.IncidentRecord, g incident.Group) {
 	setEvents(i, affected, harmEvents(impact.Harms, start)...)
 	SetEnd(i, evidence.Time(last), g.IsOpen())
 	SetOwnAlerts(record, alertsOf(record, impact.Harms))
+	AddWithheld(i, evidence.Time(last), dailyReasons(impact.Harms))
 
 	i.TelemetryLost = false
 
@@ -63,6 +64,17 @@ func SetGroup(record *diagnosisv1.IncidentRecord, g incident.Group) {
 	for _, id := range i.GetServiceIds() {
 		allowFeedback(record, id)
 	}
+}
+
+// dailyReasons has a sentence for each harm that would page if it did not occur every day.
+func dailyReasons(harms []*incident.Harm) (reasons []string) {
+	for _, h := range harms {
+		if !h.Pages() && slices.ContainsFunc(h.Alerts, func(a *alert.Alert) bool { return a.IsDaily }) {
+			reasons = append(reasons, text(h.Name())+" does not page, because it had the same symptom at this time on earlier days")
+		}
+	}
+
+	return reasons
 }
 
 // IsTelemetryLost reports whether a group shows no fault, but only that telemetry is missing.
