@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"go.yaml.in/yaml/v3"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/internal/strictyaml"
 	"github.com/triflow/triflow/pkg/summary"
@@ -43,18 +44,24 @@ func (l List) ETag() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// Validate returns an error that names the first invalid rule and its field.
-func (l List) Validate() error {
+// Validate returns an error that names the first invalid rule and its field. It accepts the rules that stored already has, so that
+// they prevent no other edit. stored may be nil.
+func (l List) Validate(stored List) error {
 	if len(l) > maxRules {
 		return fmt.Errorf("must have at most %d rules, got %d", maxRules, len(l))
 	}
 
 	for i, r := range l {
-		if err := validate(r); err != nil {
+		if err := validate(r); err != nil && !stored.Has(r) {
 			return fmt.Errorf("rule %d: %w", i+1, err)
 		}
 	}
 	return nil
+}
+
+// Has reports whether l has a rule with the contents of r.
+func (l List) Has(r *diagnosisv1.Rule) bool {
+	return slices.ContainsFunc(l, func(other *diagnosisv1.Rule) bool { return proto.Equal(other, r) })
 }
 
 func validate(r *diagnosisv1.Rule) error {
@@ -76,6 +83,8 @@ func validate(r *diagnosisv1.Rule) error {
 		return fmt.Errorf("log cannot match, because %s replaces each word with a digit in a message", summary.Wildcard)
 	case importance != "" && !IsImportance(importance):
 		return fmt.Errorf("importance must be one of critical, high, medium and low, got %q", importance)
+	case lowersByOmission(r):
+		return fmt.Errorf(`%s importance needs an environment, a namespace, a service or a route; to lower every incident, set service to "*"`, importance)
 	case strings.Contains(r.GetService(), ",namespace="), strings.Contains(r.GetService(), ",environment="):
 		return errors.New("service must be a name, not an ID; set namespace and environment separately")
 	}
@@ -98,6 +107,8 @@ func Parse(text []byte) (list List, etag string, err error) {
 	var document struct {
 		Rules []yaml.Node `yaml:"rules"`
 		ETag  string      `yaml:"etag"`
+		// Warnings is a part of the response of GetRules, and is ignored.
+		Warnings []string `yaml:"warnings"`
 	}
 	if err := strictyaml.Decode(root, &document); err != nil {
 		return nil, "", err
@@ -114,7 +125,7 @@ func Parse(text []byte) (list List, etag string, err error) {
 
 		list = append(list, r)
 	}
-	return list, document.ETag, list.Validate()
+	return list, document.ETag, list.Validate(nil)
 }
 
 func decodeRule(node *yaml.Node) (*diagnosisv1.Rule, error) {

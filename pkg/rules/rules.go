@@ -62,11 +62,27 @@ type Setting struct {
 
 // Importance returns the importance from the first rule that matches t and sets one, or else from t.Criticality.
 func (l List) Importance(t Target) Setting {
-	s := l.first(t, (*diagnosisv1.Rule).GetImportance)
+	s := l.first(t, importanceOf)
 	if s.Value == "" && IsImportance(t.Criticality) {
 		s.Value = t.Criticality
 	}
 	return s
+}
+
+// importanceOf returns the importance that a rule sets.
+func importanceOf(r *diagnosisv1.Rule) string {
+	if lowersByOmission(r) {
+		return ""
+	}
+
+	return r.GetImportance()
+}
+
+// lowersByOmission reports whether a rule would lower every incident only because it has no pattern. An empty variable in a
+// script gives such a rule.
+func lowersByOmission(r *diagnosisv1.Rule) bool {
+	hasPattern := cmp.Or(r.GetEnvironment(), r.GetNamespace(), r.GetService(), r.GetRoute(), r.GetLog()) != ""
+	return !hasPattern && (r.GetImportance() == Low || r.GetImportance() == Medium)
 }
 
 // Team returns the team from the first rule that matches t and sets one.

@@ -65,14 +65,14 @@ func TestWarningsNameSettingsThatNeverApply(t *testing.T) {
 	const importance = "The importance of rule 2 never applies, because rule 1 sets it first. Put the more specific rule first."
 
 	for text, want := range map[string][]string{
-		`[{importance: low}, {route: /pay, importance: critical, team: pay}]`:            {importance},
-		`[{service: "shop-*", importance: low}, {service: "shop-a*", importance: high}]`: {importance},
-		`[{route: /pay, importance: low}, {route: POST /pay, importance: high}]`:         {importance},
-		`[{log: "*full*", importance: low}, {log: "*disk full*", importance: high}]`:     {importance},
-		`[{route: /pay, importance: critical}, {importance: low}]`:                       nil,
-		`[{service: shop, importance: low}, {service: "shop*", importance: high}]`:       nil,
-		`[{team: platform}, {route: /pay, importance: critical}]`:                        nil,
-		`[{importance: low}, {log: "*disk full*", importance: high}]`:                    nil,
+		`[{service: "*", importance: low}, {route: /pay, importance: critical, team: pay}]`: {importance},
+		`[{service: "shop-*", importance: low}, {service: "shop-a*", importance: high}]`:    {importance},
+		`[{route: /pay, importance: low}, {route: POST /pay, importance: high}]`:            {importance},
+		`[{log: "*full*", importance: low}, {log: "*disk full*", importance: high}]`:        {importance},
+		`[{route: /pay, importance: critical}, {service: "*", importance: low}]`:            nil,
+		`[{service: shop, importance: low}, {service: "shop*", importance: high}]`:          nil,
+		`[{team: platform}, {route: /pay, importance: critical}]`:                           nil,
+		`[{service: "*", importance: low}, {log: "*disk full*", importance: high}]`:         nil,
 	} {
 		list, _, err := Parse([]byte("rules: " + text))
 		require.NoError(t, err)
@@ -121,4 +121,24 @@ func TestEmptyValueDoesNotMatchEverything(t *testing.T) {
 func TestUnquotedRouteGetsItsLineAndAdvice(t *testing.T) {
 	_, _, err := Parse([]byte("rules:\n  - {route: /orders/{id}, importance: low}\n"))
 	require.Regexp(t, "^line 2: .*quote a value that contains {", err)
+}
+
+func TestLoweringEverythingNeedsAWildcard(t *testing.T) {
+	checkout := Target{Service: "web", Route: "POST /checkout"}
+
+	for _, importance := range []string{Low, Medium} {
+		omitted := List{{Importance: importance, Team: "platform"}}
+		require.ErrorContains(t, omitted.Validate(nil), `to lower every incident, set service to "*"`)
+
+		// Such a rule may have been stored.
+		require.NoError(t, append(List{{Service: "web", Team: "web"}}, omitted...).Validate(omitted))
+		require.Equal(t, Setting{}, omitted.Importance(checkout))
+		require.Equal(t, Setting{Value: "platform", Rule: 1}, omitted.Team(checkout))
+		require.Len(t, omitted.Warnings(), 1)
+		require.Contains(t, omitted.Warnings()[0], "importance of rule 1 does not apply")
+
+		explicit := List{{Service: "*", Importance: importance}}
+		require.NoError(t, explicit.Validate(nil))
+		require.Equal(t, Setting{Value: importance, Rule: 1}, explicit.Importance(checkout))
+	}
 }

@@ -7,18 +7,23 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// Warnings has a sentence for each importance or team that can never apply, because one earlier rule sets it for the same
-// operations. It does not detect a rule that only several earlier rules cover together.
+// Warnings has a sentence for each importance or team that can never apply, because its rule lacks a pattern, or because
+// one earlier rule sets it for the same operations. It does not detect a rule that only several earlier rules cover together.
 func (l List) Warnings() (warnings []string) {
 	outputs := []struct {
 		name  string
 		value func(*diagnosisv1.Rule) string
 	}{
-		{"importance", (*diagnosisv1.Rule).GetImportance},
+		{"importance", importanceOf},
 		{"team", (*diagnosisv1.Rule).GetTeam},
 	}
 
 	for i, r := range l {
+		if lowersByOmission(r) {
+			const format = `The %s importance of rule %d does not apply, because the rule has no pattern. To lower every incident, set its service to "*".`
+			warnings = append(warnings, fmt.Sprintf(format, r.GetImportance(), i+1))
+		}
+
 		for _, output := range outputs {
 			at := slices.IndexFunc(l[:i], func(earlier *diagnosisv1.Rule) bool { return output.value(earlier) != "" && covers(earlier, r) })
 			if at >= 0 && output.value(r) != "" {

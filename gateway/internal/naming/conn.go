@@ -53,7 +53,13 @@ func (c Conn) Invoke(ctx context.Context, method string, in, out any, opts ...gr
 		return err
 	}
 
-	return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
+	if err := c.ClientConnInterface.Invoke(ctx, method, in, out, opts...); err != nil {
+		return err
+	}
+
+	c.addRuleWarnings(ctx, in, out)
+
+	return nil
 }
 
 // resolveFilters resolves the fields that select the data of a service or dependency.

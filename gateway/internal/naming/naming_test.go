@@ -174,3 +174,18 @@ func TestSuggestionsAndTenantsAreLimited(t *testing.T) {
 	}
 	require.Len(t, c.Directories.byTenant, maxTenants)
 }
+
+func TestRulesThatMatchNothingGetAWarning(t *testing.T) {
+	_, c := newConn()
+
+	out, err := diagnosisv1.NewDiagnosisServiceClient(c).UpdateRules(t.Context(), &diagnosisv1.UpdateRulesRequest{Rules: []*diagnosisv1.Rule{
+		{Service: "payment", Namespace: "billing"}, {Service: "pay*"}, {Service: "Payment"}, {Service: "paymnt"}, {Environment: "staging"},
+	}})
+	require.NoError(t, err)
+
+	require.Equal(t, []string{
+		`Rule 3 matches nothing so far, because no telemetry has the service "Payment". Did you mean "payment"?`,
+		`Rule 4 matches nothing so far, because no telemetry has the service "paymnt". Did you mean "payment"?`,
+		`Rule 5 matches nothing so far, because no telemetry has the environment "staging".`,
+	}, out.GetWarnings())
+}

@@ -28,12 +28,15 @@ type listRulesCmd struct {
 }
 
 // Run prints the rules.
-func (c listRulesCmd) Run(ctx context.Context, out io.Writer) error {
+func (c listRulesCmd) Run(ctx context.Context, k *kong.Context) error {
 	resp, err := c.Diagnosis().GetRules(ctx, connect.NewRequest(new(diagnosisv1.GetRulesRequest)))
 	if err != nil {
 		return fmt.Errorf("get rules: %w", err)
 	}
-	return c.Write(out, resp.Msg, formatRules(resp.Msg.GetRules()))
+
+	cli.Warn(k.Stderr, resp.Msg.GetWarnings()...)
+
+	return c.Write(k.Stdout, resp.Msg, formatRules(resp.Msg.GetRules()))
 }
 
 type applyRulesCmd struct {
@@ -96,7 +99,7 @@ func formatRules(list rules.List) string {
 		return "No rules.\n"
 	}
 
-	pattern := func(s string) string { return cmp.Or(s, "*") }
+	pattern := func(s string) string { return cmp.Or(s, "-") }
 
 	t := cli.Table{{"RULE", "ENVIRONMENT", "NAMESPACE", "SERVICE", "ROUTE", "LOG", "IMPORTANCE", "TEAM"}}
 	for i, r := range list {

@@ -203,14 +203,22 @@ function Preview({ rules }: { rules: Rule[] }) {
               ))}
             </ul>
           )}
-          {warnings.map((text) => (
-            <p key={text}>
-              <StatusIcon tone="warn" /> {text}
-            </p>
-          ))}
+          <Warnings warnings={warnings} />
         </>
       )}
     </QueryView>
+  );
+}
+
+function Warnings({ warnings }: { warnings: string[] }) {
+  return (
+    <>
+      {warnings.map((text) => (
+        <p key={text}>
+          <StatusIcon tone="warn" /> {text}
+        </p>
+      ))}
+    </>
   );
 }
 
@@ -249,6 +257,9 @@ export function Rules() {
 
   return (
     <Section title="Importance and teams" flush note="The first match applies" actions={<AddRuleButton />}>
+      <div class="rules-notice">
+        <Warnings warnings={result.data?.warnings ?? []} />
+      </div>
       <QueryView query={result} rows={2}>
         {(list) =>
           list.rules.length === 0 ? (

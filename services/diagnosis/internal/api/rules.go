@@ -18,14 +18,14 @@ import (
 
 func (srv *server) GetRules(ctx context.Context, _ *diagnosisv1.GetRulesRequest) (*diagnosisv1.GetRulesResponse, error) {
 	list := srv.Store.View(tenant.FromContext(ctx)).Rules
-	return &diagnosisv1.GetRulesResponse{Rules: list, Etag: list.ETag()}, nil
+	return &diagnosisv1.GetRulesResponse{Rules: list, Etag: list.ETag(), Warnings: list.Warnings()}, nil
 }
 
 func (srv *server) UpdateRules(ctx context.Context, in *diagnosisv1.UpdateRulesRequest) (*diagnosisv1.UpdateRulesResponse, error) {
 	list := rules.List(in.GetRules())
 
 	var violations rpc.Violations
-	violations.Check("rules", list.Validate())
+	violations.Check("rules", list.Validate(srv.Store.View(tenant.FromContext(ctx)).Rules))
 	if in.GetEtag() == "" {
 		violations.Add("etag", "is required; GET /api/v1/rules returns it")
 	}
@@ -44,13 +44,14 @@ func (srv *server) UpdateRules(ctx context.Context, in *diagnosisv1.UpdateRulesR
 }
 
 func (srv *server) PreviewRules(ctx context.Context, in *diagnosisv1.PreviewRulesRequest) (*diagnosisv1.PreviewRulesResponse, error) {
+	name := tenant.FromContext(ctx)
+	view := srv.Store.View(name)
+
 	proposed := rules.List(in.GetRules())
-	if err := proposed.Validate(); err != nil {
+	if err := proposed.Validate(view.Rules); err != nil {
 		return nil, rpc.InvalidArgument("rules", err.Error())
 	}
 
-	name := tenant.FromContext(ctx)
-	view := srv.Store.View(name)
 	precedents := view.Precedents()
 	preview := grade.NewPreview(view.Rules, proposed, func(r *diagnosisv1.IncidentRecord) *diagnosisv1.Incident { return summarize(r, precedents) })
 

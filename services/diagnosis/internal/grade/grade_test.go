@@ -40,7 +40,7 @@ func TestSeverityFollowsEachOperation(t *testing.T) {
 		"minor harm to a critical route": {list: rules.List{beacon, checkout}, checkout: info, want: info, reason: "info instead of critical"},
 		"route without a rule":           {list: rules.List{beacon}, checkout: warning, want: warning, reason: "^Rule 1"},
 		"critical route":                 {list: rules.List{beacon, checkout}, checkout: warning, want: critical, reason: "^Rule 2.*critical instead of warning"},
-		"medium":                         {list: rules.List{{Importance: rules.Medium}}, checkout: info, want: warning, reason: "warning instead of critical"},
+		"medium":                         {list: rules.List{{Service: "*", Importance: rules.Medium}}, checkout: info, want: warning, reason: "warning instead of critical"},
 		"low backend":                    {list: rules.List{{Service: "orders", Importance: rules.Low}}, checkout: info, want: critical, reason: "but the impact on web"},
 		"critical backend":               {list: rules.List{beacon, {Service: "orders", Importance: rules.Critical}}, checkout: warning, want: critical, reason: "gives orders"},
 	} {

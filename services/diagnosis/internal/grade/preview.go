@@ -3,10 +3,7 @@ package grade
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rules"
@@ -69,10 +66,8 @@ func (p *Preview) Result() *diagnosisv1.PreviewRulesResponse {
 	}
 
 	for i, r := range p.proposed {
-		isNew := !slices.ContainsFunc(p.current, func(old *diagnosisv1.Rule) bool { return proto.Equal(old, r) })
-
 		switch {
-		case !isNew:
+		case p.current.Has(r):
 		case r.GetLog() != "":
 			out.Warnings = append(out.Warnings, fmt.Sprintf("Rule %d is not compared, because incidents do not store log messages.", i+1))
 		case !p.isUsed[i+1] && p.compared > 0:

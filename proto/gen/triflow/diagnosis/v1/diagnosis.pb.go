@@ -1582,8 +1582,8 @@ func (x *HarmedOperation) GetSummary() string {
 }
 
 // Rule sets the importance, the team or both. For each of the two, the first matching rule that sets it
-// applies. In the four patterns, * matches any text, and an empty pattern matches everything. Each string
-// is limited to 256 bytes.
+// applies. In the four patterns, * matches any text, and an empty pattern matches everything. The importances
+// "low" and "medium" need at least one pattern, which may be *. Each string is limited to 256 bytes.
 type Rule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Pattern of deployment.environment.name.
@@ -1727,7 +1727,9 @@ type GetRulesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Rules []*Rule                `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
 	// Identifies the contents of the list. It is never empty.
-	Etag          string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
+	Etag string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
+	// Names each importance or team that can never apply, and gives the reason.
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1774,6 +1776,13 @@ func (x *GetRulesResponse) GetEtag() string {
 		return x.Etag
 	}
 	return ""
+}
+
+func (x *GetRulesResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // UpdateRulesRequest contains the new list.
@@ -1835,7 +1844,7 @@ func (x *UpdateRulesRequest) GetEtag() string {
 type UpdateRulesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Etag  string                 `protobuf:"bytes,1,opt,name=etag,proto3" json:"etag,omitempty"`
-	// Names each importance or team that can never apply, because an earlier rule takes precedence.
+	// As in GetRulesResponse. It also names each service, namespace or environment that no telemetry has.
 	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8231,10 +8240,11 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"importance\x12\x12\n" +
 	"\x04team\x18\x06 \x01(\tR\x04team\x12\x10\n" +
 	"\x03log\x18\a \x01(\tR\x03log\"\x11\n" +
-	"\x0fGetRulesRequest\"X\n" +
+	"\x0fGetRulesRequest\"t\n" +
 	"\x10GetRulesResponse\x120\n" +
 	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\x12\x12\n" +
-	"\x04etag\x18\x02 \x01(\tR\x04etag\"_\n" +
+	"\x04etag\x18\x02 \x01(\tR\x04etag\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"_\n" +
 	"\x12UpdateRulesRequest\x120\n" +
 	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\x12\x17\n" +
 	"\x04etag\x18\x02 \x01(\tB\x03\xe0A\x02R\x04etag\"E\n" +
