@@ -24,8 +24,10 @@ import (
 const (
 	// SpreadInterval is the time after a message in which further alerts are collected for the next one.
 	SpreadInterval = 40 * time.Second
-	// LateDelay is the delay of detection from which a message is marked as late.
+	// LateDelay is the delay from which detection is falling behind.
 	LateDelay = time.Minute
+	// markedDelay is the delay from which a message is marked as late. It doubles the usual time from a fault to its page.
+	markedDelay = 30 * time.Second
 	// causeInterval is the time between a message and the report of another cause. It doubles with each such
 	// report, up to maxDoublings times.
 	causeInterval = 10 * time.Second
@@ -174,7 +176,7 @@ func Send(i *diagnosisv1.Incident, now time.Time, flush bool) Decision {
 	return SendLate(i, now, flush, 0)
 }
 
-// SendLate is like Send for a time that Triflow has reached with a delay. From LateDelay on, the messages state it.
+// SendLate is like Send for a time that Triflow has reached with a delay. From markedDelay on, the messages state it.
 func SendLate(i *diagnosisv1.Incident, now time.Time, flush bool, delay time.Duration) Decision {
 	if last := newLog(i).last.GetTime().AsTime(); last.After(now) {
 		now = last
@@ -202,7 +204,7 @@ func newMessage(i *diagnosisv1.Incident, kind diagnosisv1.IncidentMessageKind, n
 		Sequence: Last(i).GetSequence() + 1, Time: timestamppb.New(now), Kind: kind, Severity: i.GetSeverity(), Title: i.GetTitle(),
 		Verdict: i.GetVerdict(), ServiceId: cause.GetServiceId(), FaultType: cause.GetFaultType(), HasCohort: hasCohort(i), UndoTime: undoTime(i),
 	}
-	if delay >= LateDelay {
+	if delay >= markedDelay {
 		m.Delay = durationpb.New(delay.Round(time.Second))
 	}
 

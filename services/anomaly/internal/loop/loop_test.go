@@ -127,7 +127,13 @@ func TestUnacknowledgedUpdatesAreRepeated(t *testing.T) {
 	first := c.read()
 	require.NotEmpty(t, first)
 
+	// The time for which they wait makes them later.
 	c.now += time.Minute
+
+	for i := range first {
+		first[i].delay += time.Minute
+	}
+
 	assert.Equal(t, first, c.read())
 
 	c.start()
@@ -285,4 +291,21 @@ func TestDeletionRemovesTheQuotesOfAFiringAlert(t *testing.T) {
 	resolved := c.requireFault()
 	assert.False(t, resolved.IsFiring())
 	assert.Empty(t, resolved.Parts)
+}
+
+func TestUpdateIsLateAfterAPauseWithoutABacklog(t *testing.T) {
+	c := newSystem(t)
+	c.run(faultStart, c.sendFault)
+
+	// The senders deliver their queues after a pause of the process, one window at a time.
+	c.now += 3 * time.Minute
+
+	for at := faultStart + eventtime.Step; at <= faultStart+time.Minute; at += eventtime.Step {
+		c.sendFault(at)
+		c.lag = c.now - at
+		c.follow()
+	}
+
+	require.NotEmpty(t, c.updates)
+	assert.InDelta(t, millis(c.now)-c.updates[0].Time, c.updates[0].delay.Milliseconds(), 15_000)
 }

@@ -19,6 +19,8 @@ const (
 	// Older telemetry is live if its lag has stayed within steadyTime for that long, and is at most maxSteadyLag.
 	steadyTime   = 30 * time.Second
 	maxSteadyLag = 24 * time.Hour
+	// usualLagTime is the time after which a steady lag is taken for the offset of a clock, instead of a delay.
+	usualLagTime = 10 * time.Minute
 )
 
 // progress describes the stored telemetry of a tenant at one moment. Times are in Unix milliseconds.
@@ -134,6 +136,8 @@ type liveness struct {
 	// Lag has been about the same since the wall-clock time Since.
 	Lag   time.Duration
 	Since int64
+	// PeakLag is the highest lag since then. UsualLag is the lag that makes no update late.
+	PeakLag, UsualLag time.Duration
 	// IsFollowing is true if the loop has reached a live stream, which has not been interrupted by a backfill since. All of
 	// its windows are then live, however late they are judged.
 	IsFollowing bool
@@ -145,6 +149,12 @@ func (l *liveness) isLive(p progress, end int64) bool {
 	if l.Since == 0 || (lag-l.Lag).Abs() > steadyTime {
 		l.Lag = lag
 		l.Since = p.now
+		l.PeakLag = lag
+	}
+
+	l.PeakLag = max(l.PeakLag, lag)
+	if !l.IsFollowing || p.now-l.Since >= usualLagTime.Milliseconds() {
+		l.UsualLag = l.PeakLag
 	}
 
 	isSteady := lag <= maxSteadyLag && p.written-l.Since >= steadyTime.Milliseconds()
@@ -156,4 +166,11 @@ func (l *liveness) isLive(p progress, end int64) bool {
 	l.IsFollowing = mayContinue || isStream && isRecent
 
 	return l.IsFollowing
+}
+
+// delay returns the time by which the live window that ends at a time is judged late. The watermark shows a backlog, and only the
+// wall clock shows a pause of the process or of the senders.
+func (l *liveness) delay(p progress, end int64) time.Duration {
+	behindWatermark := time.Duration(p.watermark-end)*time.Millisecond + p.backlog
+	return behindWatermark + max(0, p.lag()-max(0, l.UsualLag))
 }

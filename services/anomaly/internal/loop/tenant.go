@@ -60,7 +60,8 @@ type update struct {
 	Time   int64
 	Data   []byte
 	IsLive bool
-	Delay  int64
+	// Delay is the delay at the wall-clock time Judged, which is 0 unless the update is live.
+	Delay, Judged int64
 
 	BackfillSequence uint64
 	EndsBackfill     bool
@@ -186,6 +187,10 @@ func (l *tenantLoop) read(ctx context.Context, in *evidencev1.ReadAlertsRequest,
 	})
 
 	for _, u := range s.Outbox {
+		if u.Judged != 0 {
+			u.Delay += max(0, l.deps.Now().UnixMilli()-u.Judged)
+		}
+
 		out = append(out, &evidencev1.ReadAlertsResponse_Update{
 			Time: u.Time, Data: u.Data, Live: u.IsLive, Delay: u.Delay, BackfillSequence: u.BackfillSequence, EndsBackfill: u.EndsBackfill,
 		})
@@ -299,8 +304,11 @@ func (l *tenantLoop) judge(ctx context.Context, w *detect.Window, p progress) er
 	}
 
 	next := update{Time: u.Time, Data: data, IsLive: isLive}
+	if isLive {
+		next.Judged = p.now
+	}
 	if isLive && !w.IsOutage {
-		next.Delay = p.watermark - w.End + p.backlog.Milliseconds()
+		next.Delay = s.Liveness.delay(p, w.End).Milliseconds()
 	}
 
 	s.Outbox = append(s.Outbox, next)

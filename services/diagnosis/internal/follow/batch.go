@@ -47,6 +47,8 @@ type batch struct {
 	mutes []*diagnosisv1.Mute
 	// loaded has the incidents that the batch has read or opened, by ID.
 	loaded map[string]*tracked
+	// received is the wall-clock time at which the updates were read.
+	received time.Time
 }
 
 // tracked is an incident with its alerts.
@@ -69,7 +71,8 @@ type step struct {
 	isLive bool
 	// isBackfill selects the incidents of store.Position.BackfillIDs instead of all others.
 	isBackfill bool
-	delay      time.Duration
+	// delay is the time by which a live update was late when it was received.
+	delay time.Duration
 	// active has the incidents that are open or recent, in the order of their IDs and then in which they open.
 	active []*change
 }
@@ -101,6 +104,8 @@ func (f *Follower) newBatch(ctx context.Context, loop *evidencev1.LoopPosition) 
 
 // applyAll applies updates in order and stores the result. The messages of a live update do not wait for later updates.
 func (b *batch) applyAll(ctx context.Context, updates []*evidencev1.ReadAlertsResponse_Update) error {
+	b.received = b.deps.Now()
+
 	for n, next := range updates {
 		if err := b.applyUpdate(ctx, next); err != nil {
 			return err
@@ -264,7 +269,7 @@ func (s *step) dispatch(ctx context.Context) {
 	ctx, cancel := s.withDeadline(ctx, factsTimeout)
 	defer cancel()
 
-	policy := lifecycle.Policy{Precedents: s.view.Precedents(), Mutes: s.mutes, Now: s.deps.Now(), Delay: s.delay}
+	policy := lifecycle.Policy{Precedents: s.view.Precedents(), Mutes: s.mutes, Now: s.deps.Now()}
 	rows := map[string]*diagnosisv1.IncidentRecord{}
 
 	for _, c := range s.active {
@@ -278,6 +283,12 @@ func (s *step) dispatch(ctx context.Context) {
 			if policy.NeedsFacts(c.record) {
 				previous := &diagnosisv1.Incident{EndTime: c.before.GetIncident().GetEndTime()}
 				c.record.Incident.Difference = s.readFacts(ctx, c.tracked, previous, s.Time)
+			}
+
+			// Earlier updates, explanations and facts have delayed the message further.
+			if s.isLive {
+				policy.Now = s.deps.Now()
+				policy.Delay = s.delay + policy.Now.Sub(s.received)
 			}
 
 			policy.Dispatch(c.record, evidence.Time(s.Time), false)

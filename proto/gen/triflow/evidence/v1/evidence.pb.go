@@ -2437,7 +2437,7 @@ type ReadAlertsResponse_Update struct {
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
 	// Whether the telemetry of the window arrived as it was produced, or with a steady delay. It is false for a recording.
 	Live bool `protobuf:"varint,3,opt,name=live,proto3" json:"live,omitempty"`
-	// For a live update, the time by which it was judged late, in milliseconds.
+	// For a live update, the time by which it is late when the response is sent, in milliseconds.
 	Delay int64 `protobuf:"varint,4,opt,name=delay,proto3" json:"delay,omitempty"`
 	// Numbers the updates for telemetry that has arrived long after later telemetry. They have only the alerts of that
 	// telemetry, and are in the order of time until ends_backfill is set. It is 0 for the other updates.

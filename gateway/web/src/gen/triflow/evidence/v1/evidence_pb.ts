@@ -1266,7 +1266,7 @@ export type ReadAlertsResponse_Update = Message<"triflow.evidence.v1.ReadAlertsR
   live: boolean;
 
   /**
-   * For a live update, the time by which it was judged late, in milliseconds.
+   * For a live update, the time by which it is late when the response is sent, in milliseconds.
    *
    * @generated from field: int64 delay = 4;
    */
