@@ -87,7 +87,7 @@ var serviceImports = map[string]map[string][]string{
 	"diagnosis": {
 		"api":       {"alerts", "anomalies", "facts", "opinions", "store"},
 		"ondemand":  {"explain", "facts", "store"},
-		"follow":    {"anomalies", "explain", "facts", "store"},
+		"follow":    {"anomalies", "explain", "facts", "migrate", "store"},
 		"explain":   {"facts", "store"},
 		"alerts":    {"facts", "store"},
 		"opinions":  {"store"},

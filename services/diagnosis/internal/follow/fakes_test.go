@@ -49,7 +49,9 @@ type harm struct {
 	start, end time.Duration
 	// pageAfter is the time after the start for which it is a notice.
 	pageAfter time.Duration
-	message   string
+	// surgesAt, if set, is the time from which all requests fail, instead of few.
+	surgesAt time.Duration
+	message  string
 }
 
 const (
@@ -73,6 +75,12 @@ func (h harm) alertAt(id int, now time.Duration) *alert.Alert {
 	a.Blame = alert.Blame{ServiceID: h.service, OwnerID: h.owner}
 	a.Total = detect.Tally{Requests: 2 * requests, Harmed: requests}
 
+	if h.surgesAt != 0 {
+		a.Total.Harmed = requests / 10
+	}
+	if h.surgesAt != 0 && now >= h.surgesAt {
+		a.Recent = detect.Tally{Requests: 60, Harmed: 60}
+	}
 	if h.message != "" {
 		message := summary.Message{Template: h.message, Text: h.message}
 		a.Parts = []alert.Part{{Key: summary.Key{Step: summary.Step{Message: message}}, Count: requests, Recent: 30}}

@@ -498,3 +498,74 @@ func TestIncidentIsExplainedOnceMoreWhenItResolves(t *testing.T) {
 	require.Equal(t, whileOpen+1, f.stores.explanations)
 	require.Equal(t, []string{"1m30s opened warning payment", "6m0s resolved warning postgres"}, f.messages())
 }
+
+func TestSlowExplanationMakesThePageLate(t *testing.T) {
+	f := newFixture(t)
+	f.loop.delay = 20 * time.Second
+	f.stores.before = func(context.Context) error {
+		f.loop.judged += (25 * time.Second).Milliseconds() // this is the clock of the fixture
+		return nil
+	}
+
+	f.run(0, 90*time.Second, checkout)
+	require.Equal(t, 45*time.Second, f.incidents()[0].GetMessages()[0].GetDelay().AsDuration())
+}
+
+func TestOutageReopensAnIncidentThatAUserHasResolved(t *testing.T) {
+	minor := harm{service: "web", route: "POST /checkout", owner: "payment", start: minute, end: never, surgesAt: 5 * minute}
+
+	f := newFixture(t)
+	f.run(0, 2*minute, minor)
+
+	require.NoError(t, f.db.Edit(tenantName, f.incidents()[0].GetId(), epoch, func(r *diagnosisv1.IncidentRecord) error {
+		lifecycle.Dismiss(r, &diagnosisv1.UserAction{Actor: "ann", Time: timestamppb.New(epoch)})
+		return nil
+	}))
+
+	f.run(2*minute, 6*minute, minor)
+	require.Equal(t, []string{"1m30s opened warning payment", "2m0s resolved warning payment", "5m0s opened warning payment"}, f.messages())
+	require.Equal(t, "It was resolved by ann, but 100% of the requests are now affected.", f.incidents()[0].GetReopenReason())
+}
+
+func TestUpgradeKeepsTheAlertsAndTheSeverityOfAnOpenIncident(t *testing.T) {
+	const critical = diagnosisv1.Severity_SEVERITY_CRITICAL
+
+	logs := harm{service: "payment", owner: "payment", kind: detect.NewErrorLog, start: minute, end: never, message: "card store is closed"}
+
+	for name, tc := range map[string]struct {
+		harm      harm
+		wantKinds []string
+	}{
+		"only an error log continues": {harm: logs, wantKinds: []string{"failed", "new_error_log"}},
+		"fewer requests fail":         {harm: checkout, wantKinds: []string{"failed"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			start, last := timestamppb.New(epoch.Add(minute)), timestamppb.New(epoch.Add(3*minute))
+
+			i := &diagnosisv1.Incident{
+				Id: "old", StartTime: start, Severity: critical, Live: true,
+				ServiceIds: []string{"payment", "web"}, Causes: []*diagnosisv1.Cause{{ServiceId: "payment", FaultType: "errors"}},
+				Alerts: []*diagnosisv1.IncidentAlert{
+					{ServiceId: "web", Operation: "POST /checkout", OwnerId: "payment", Kind: "failed", Severity: critical, StartTime: start, LastTime: last},
+				},
+			}
+			report.SetEnd(i, evidence.Time(at(3*minute)), true)
+			dispatch.Send(i, epoch.Add(80*time.Second), false)
+
+			f := newFixture(t)
+			require.NoError(t, f.db.Commit(tenantName, f.db.View(tenantName), []lifecycle.Update{{New: &diagnosisv1.IncidentRecord{Incident: i}}}))
+
+			f.run(0, 3*minute, tc.harm)
+			f.run(3*minute, 4*minute, tc.harm)
+
+			var kinds []string
+			for _, a := range f.incidents()[0].GetAlerts() {
+				kinds = append(kinds, a.GetKind())
+			}
+
+			require.Equal(t, tc.wantKinds, kinds)
+			require.Equal(t, critical, f.incidents()[0].GetSeverity())
+			require.Equal(t, []string{"1m20s opened critical payment"}, f.messages())
+		})
+	}
+}

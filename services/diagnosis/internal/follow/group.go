@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -77,6 +78,11 @@ func (c *change) refresh(unplaced map[uint64]*alert.Alert, now int64) (escalated
 		if next.Pages() && !old.Pages() {
 			escalated = append(escalated, next)
 			continue
+		}
+
+		// A user who has closed the incident has not seen this outage.
+		if next.Pages() && next.HasSurged() && !old.HasSurged() {
+			report.Reopen(c.record, fmt.Sprintf("%.0f%% of the requests are now affected", 100*next.Recent.Share()))
 		}
 
 		// A rule that has raised the severity may have been deleted.
@@ -202,6 +208,7 @@ func sendersOf(graph alert.Graph) []string {
 // add appends an alert to an incident. link is the reason, and may be empty.
 func (c *change) add(a *alert.Alert, link string) {
 	c.touch()
+	a = c.replaceMigrated(a)
 
 	isSameHarm := func(other *alert.Alert) bool {
 		return other.Pages() && other.OwnerID == a.OwnerID && incident.ClassOf(other) == incident.ClassOf(a)

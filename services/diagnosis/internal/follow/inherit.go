@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/incident"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/migrate"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -58,6 +60,7 @@ func (s *step) findInherited(a *alert.Alert) *change {
 		if len(c.alerts) == 0 && !c.isTouched && report.IsOpen(i) && isComparable && slices.ContainsFunc(a.Parties(), isAffected) {
 			c.hadPaged = a.Pages()
 			c.isInherited = true
+			c.alerts = migrate.Alerts(i, s.Time)
 
 			return c
 		}
@@ -71,4 +74,30 @@ func (s *step) endInherited(c *change) {
 	if report.IsOpen(c.incident()) && since(s.position.Inherited, s.Time) >= adoptionTime {
 		s.end(c)
 	}
+}
+
+// replaceMigrated removes the migrated alerts that a continues, because a counts their requests again. It returns a with their
+// severity.
+func (c *change) replaceMigrated(a *alert.Alert) *alert.Alert {
+	var kept incident.Group
+
+	continued := *a
+
+	for _, old := range c.alerts {
+		isSameHarm := old.ServiceID == a.ServiceID && old.Name == a.Name && old.Kind == a.Kind
+		if !migrate.IsMigrated(old) || !isSameHarm {
+			kept = append(kept, old)
+			continue
+		}
+
+		continued.Severity = max(continued.Severity, old.Severity)
+	}
+
+	if len(kept) == len(c.alerts) {
+		return a
+	}
+
+	c.alerts = kept
+
+	return &continued
 }

@@ -1,5 +1,5 @@
-// Package migrate converts the incidents of unmarked data directories. They had no tenants, and go to the default
-// tenant. See package migration for the guarantees.
+// Package migrate converts the incidents of earlier formats. The incidents of unmarked data directories had no tenants, and
+// go to the default tenant. See package migration for the guarantees.
 package migrate
 
 import (

@@ -78,6 +78,26 @@ func VoidDisposition(record *diagnosisv1.IncidentRecord, reason string) {
 	record.AtDisposition = nil
 }
 
+// Reopen removes the disposition and the manual resolution of an incident, if it has any. reason is as in VoidDisposition.
+func Reopen(record *diagnosisv1.IncidentRecord, reason string) {
+	i := record.GetIncident()
+	if i.GetDisposition() != nil {
+		VoidDisposition(record, reason)
+	}
+
+	resolution := i.GetManualResolution()
+	if resolution == nil {
+		return
+	}
+
+	addEvent(i, userEvent(disposed, "Resolved", resolution))
+	addEvent(i, event(Fault(i).End, disposed, "Reopened, because "+reason))
+
+	i.ReopenReason = "It was resolved by " + auth.ShortName(resolution.GetActor()) + ", but " + reason + "."
+	i.ManualResolution = nil
+	record.ManualEnd = 0
+}
+
 func userEvent(kind diagnosisv1.TimelineEventKind, verb string, a *diagnosisv1.UserAction) *diagnosisv1.TimelineEvent {
 	description := verb + " by " + auth.ShortName(a.GetActor())
 	if a.GetComment() != "" {
