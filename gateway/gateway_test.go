@@ -380,6 +380,19 @@ func TestUIRoutesServeIndex(t *testing.T) {
 	require.True(t, json.Valid([]byte(body)))
 }
 
+func TestUIRoutesExplainMissingUI(t *testing.T) {
+	base, _ := start(t, func(d *gateway.Deps) { d.UI = nil })
+
+	for _, path := range []string{"/", "/incidents/20261125T0", "/alerts?fingerprint=1"} {
+		code, _, body := get(t, base+path)
+		require.Equal(t, http.StatusOK, code, path)
+		require.Contains(t, body, "This binary does not include the web UI.", path)
+	}
+
+	code, _, _ := get(t, base+"/api/v1/unknown")
+	require.Equal(t, http.StatusNotFound, code)
+}
+
 func TestRejectsCrossSiteRequests(t *testing.T) {
 	base, _ := start(t)
 	r, err := http.NewRequest(http.MethodPost, base+"/api/v1/remediations/x:approve", strings.NewReader("{}"))

@@ -20,11 +20,9 @@ func mountUI(mux *route.Mux, files fs.FS) {
 			http.Error(w, "no route for "+r.Method+" "+r.URL.Path, http.StatusNotFound) // gRPC clients see UNIMPLEMENTED
 		case files != nil:
 			serveUI(w, r, files)
-		case r.URL.Path == "/":
+		default: // the link of a notification can have the path of any page
 			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 			_, _ = w.Write([]byte(noUIMessage + "\n"))
-		default: // such as the link of a notification
-			http.Error(w, noUIMessage, http.StatusNotFound)
 		}
 	})
 }
