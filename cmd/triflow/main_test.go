@@ -168,18 +168,6 @@ func TestCLIReferenceIsUpToDate(t *testing.T) {
 	require.Equal(t, string(want), string(have), "docs/reference/commands.md is out of date: run make generate")
 }
 
-func TestRejectsUnsupportedSecurityVariables(t *testing.T) {
-	for _, name := range []string{"TRIFLOW_ACCESS", "TRIFLOW_ROLES_CA_FILE"} {
-		t.Run(name, func(t *testing.T) {
-			t.Setenv(name, "file")
-
-			code, _, stderr := triflow("config")
-			require.Equal(t, cli.ExitUsage, code)
-			require.Contains(t, stderr, name+" is not supported")
-		})
-	}
-}
-
 func TestSettingsOfSeparateServicesAreRejected(t *testing.T) {
 	for _, c := range []struct{ command, flag, value, want string }{
 		{"all", "sampling-raft-groups", "2", "--sampling-raft-groups .* does not apply to a single process"},

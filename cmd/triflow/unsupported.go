@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/alecthomas/kong"
@@ -13,13 +12,6 @@ import (
 // Validate rejects settings that would otherwise be ignored. Kong and the configuration file reject unknown
 // flags and keys, but not unknown environment variables.
 func (*commands) Validate(k *kong.Context) error {
-	// Ignoring one of these variables would turn authentication or TLS off.
-	for name, want := range map[string]string{"ACCESS": "AUTH_FILE", "ROLES_CA_FILE": "INTERNAL_TLS_CA_FILE"} {
-		if os.Getenv("TRIFLOW_"+name) != "" {
-			return fmt.Errorf("TRIFLOW_%s is not supported; use TRIFLOW_%s", name, want)
-		}
-	}
-
 	for _, flag := range k.Flags() {
 		if flag.Hidden && isMicroservicesFlag(flag) && configuration.FormatValue(k.FlagValue(flag)) != flag.Default {
 			return fmt.Errorf("--%s (%s) does not apply to a single process; unset it, or run the services separately", flag.Name, flag.Envs[0])
