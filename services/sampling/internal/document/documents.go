@@ -28,8 +28,8 @@ type version struct {
 	revision uint64
 }
 
-// bytes omits the source, because replicas of older versions discard it and must evict the same versions.
-func (v version) bytes() int { return len(v.GetContent()) + metadataBytes }
+// bytes returns the size that counts toward maxBytes.
+func (v version) bytes() int { return len(v.GetContent()) + len(v.GetSource()) + metadataBytes }
 
 // Get returns a version of a document, or ErrNotFound. Number 0 selects the current version.
 func (s *State) Get(name string, number uint64) (*samplingv1.Document, error) {

@@ -382,3 +382,23 @@ func TestValidateListsAllViolations(t *testing.T) {
 		}
 	}
 }
+
+func TestSourceCountsTowardSizeLimit(t *testing.T) {
+	s := document.New()
+	text := string(bytes.Repeat([]byte("x"), document.MaxContentBytes))
+	etag := ""
+
+	for range 40 {
+		_, err := s.Apply(1, encode(t, time.Unix(1, 0), &samplingv1.UpdateDocumentRequest{Name: "big", Content: text, Source: text, Etag: etag}))
+		require.NoError(t, err)
+
+		d, err := s.Get("big", 0)
+		require.NoError(t, err)
+
+		etag = d.GetEtag()
+	}
+
+	versions, err := s.Versions("big")
+	require.NoError(t, err)
+	require.Len(t, versions, 31, "64 MiB hold 31 versions of 2 MiB and their metadata")
+}
