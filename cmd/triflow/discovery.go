@@ -67,6 +67,12 @@ func consulName(service string) string { return "triflow-" + service }
 // connect sets p.conn and p.members, and returns the result of consulClient. Connections are
 // established on first use.
 func (p *process) connect(n discoveryFlags) (*api.Client, error) {
+	if p.internalTLS == nil {
+		if err := n.checkPlaintextPeers(); err != nil {
+			return nil, err
+		}
+	}
+
 	agent, err := n.consulClient()
 	if err != nil {
 		return nil, err

@@ -44,10 +44,12 @@ type commonFlags struct {
 	Memory       int64        `name:"memory-limit" type:"bytes" default:"0" help:"Process memory limit, at least 128MiB. Caches and buffers follow it. The Go runtime's limit is lower by 10% or 48MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
 	LogLevel     string       `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Minimum log level: debug, info, warn or error."`
 	LogFormat    string       `name:"log-format" default:"text" enum:"text,json" help:"Log format: text or json."`
-	InternalCA   string       `name:"internal-tls-ca-file" type:"path" help:"PEM CA bundle for mTLS between services, including Raft and attestation. Peer certificates must have the DNS name triflow. Reloaded on change. If unset, internal traffic is unencrypted." placeholder:"FILE"`
+	Profiles     bool         `name:"profiles" help:"Serve pprof profiles at /debug/pprof/ on the admin address."`
+
+	InternalSecret settings.Secret `name:"internal-secret" help:"Secret of at least 32 random characters, equal on all services, from which they derive certificates for mTLS. Internal ports on an address other than loopback require it or the --internal-tls-* files." placeholder:"SECRET"`
+	InternalCA   string       `name:"internal-tls-ca-file" type:"path" help:"PEM CA bundle for mTLS between services, including Raft and attestation. Peer certificates must have the DNS name triflow. Reloaded on change." placeholder:"FILE"`
 	InternalCert string       `name:"internal-tls-cert-file" type:"path" help:"PEM certificate chain for mTLS between services." placeholder:"FILE"`
 	InternalKey  string       `name:"internal-tls-key-file" type:"path" help:"PEM private key for mTLS between services." placeholder:"FILE"`
-	Profiles     bool         `name:"profiles" help:"Serve pprof profiles at /debug/pprof/ on the admin address."`
 
 	AllowedHosts []string `name:"allowed-hosts" placeholder:"HOST" help:"Host names, besides localhost, that unauthenticated HTTP requests to a loopback address may use, such as that of a reverse proxy or host.docker.internal. * allows all."`
 
@@ -148,11 +150,8 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 		p.memory.Budget.Track(membudget.Queries, p.memory.Budget.QueryBytes)
 	}
 
-	files := certificate.Files{CA: s.InternalCA, Cert: s.InternalCert, Key: s.InternalKey}
-	if p.internalTLS, err = certificate.LoadPeerTLS(files, func(err error) {
-		p.log.Error("failed to reload internal TLS certificates, keeping the previous ones", "error", err)
-	}); err != nil {
-		return nil, fmt.Errorf("internal TLS: %w", err)
+	if err := p.loadInternalTLS(); err != nil {
+		return nil, err
 	}
 	if s.Data == "" {
 		if p.flags.Data, err = os.MkdirTemp("", "triflow-"); err != nil {

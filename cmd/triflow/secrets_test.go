@@ -21,6 +21,7 @@ func TestConfigRedactsSecretsAndRejectsTheMarker(t *testing.T) {
 		"anomaly-remote-write-url": "***", "anomaly-remote-query-url": "***",
 		"notify-alertmanager": "***", "notify-slack": "https://a.example,***", "notify-webhook": "***",
 		"notify-webhook-secret": "***", "notify-slack-token": "***", "notify-pagerduty-token": "***", "remediation-webhook-secret": "***",
+		"internal-secret": "***",
 	} {
 		args = append(args, "--"+name, url)
 		file := filepath.Join(t.TempDir(), "triflow.yaml")

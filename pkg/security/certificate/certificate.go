@@ -1,5 +1,5 @@
 // Package certificate builds client and server TLS configurations from PEM files and reloads them
-// when the files change.
+// when the files change. Between services, a shared secret can replace the files.
 package certificate
 
 import (

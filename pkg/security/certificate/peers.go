@@ -7,18 +7,22 @@ import (
 	"errors"
 	"fmt"
 	"net"
-
-	"github.com/triflow/triflow/pkg/config/reload"
 )
 
 // PeerName is the DNS name required in the certificate of every Triflow process. A fixed name is
 // used because instance addresses are dynamic.
 const PeerName = "triflow"
 
+// ErrNotLoopback is the error for plaintext traffic between hosts. Its text follows an address.
+var ErrNotLoopback = errors.New("is not a loopback address, so the services must authenticate each other; " +
+	`generate a secret with "openssl rand -hex 32" and set it as TRIFLOW_INTERNAL_SECRET (--internal-secret) on every service, ` +
+	"or set --internal-tls-ca-file, --internal-tls-cert-file and --internal-tls-key-file")
+
 // PeerTLS provides mutual TLS between services. Both sides must present a certificate for PeerName
-// signed by the CA. A nil PeerTLS uses plaintext. It is safe for concurrent use.
+// signed by the CA. A nil PeerTLS uses plaintext, and listens only on loopback addresses. It is safe
+// for concurrent use.
 type PeerTLS struct {
-	config *reload.Value[*tls.Config]
+	config func() *tls.Config
 }
 
 // LoadPeerTLS requires all three files, or none, in which case it returns nil. See Files.Load for
@@ -31,16 +35,21 @@ func LoadPeerTLS(f Files, warn func(error)) (*PeerTLS, error) {
 		return nil, fmt.Errorf("CA, certificate and key files must be set together, got %q, %q and %q", f.CA, f.Cert, f.Key)
 	}
 
-	config, err := f.Load(func(c *tls.Config, caPool *x509.CertPool) {
-		c.ServerName, c.RootCAs, c.ClientCAs = PeerName, caPool, caPool
-		c.ClientAuth, c.VerifyConnection = tls.RequireAndVerifyClientCert, verifyPeerName
-		c.NextProtos = []string{"h2"}   // required by external gRPC health checks
-		c.SessionTicketsDisabled = true // resumed sessions would bypass a CA change
-	}, warn)
+	config, err := f.Load(configurePeerTLS, warn)
 	if err != nil {
 		return nil, err
 	}
-	return &PeerTLS{config}, nil
+	return &PeerTLS{config: config.Get}, nil
+}
+
+func configurePeerTLS(c *tls.Config, caPool *x509.CertPool) {
+	c.ServerName = PeerName
+	c.RootCAs = caPool
+	c.ClientCAs = caPool
+	c.ClientAuth = tls.RequireAndVerifyClientCert
+	c.VerifyConnection = verifyPeerName
+	c.NextProtos = []string{"h2"}   // required by external gRPC clients
+	c.SessionTicketsDisabled = true // resumed sessions would bypass a CA change
 }
 
 // verifyPeerName checks the name in the peer's certificate, which crypto/tls does only for servers.
@@ -51,22 +60,55 @@ func verifyPeerName(s tls.ConnectionState) error {
 	return s.PeerCertificates[0].VerifyHostname(PeerName)
 }
 
-// Listen listens on a TCP address. The handshake runs on the first use of an accepted connection.
+// Listen listens on a TCP address. The handshake runs on the first use of an accepted connection. If p
+// is nil, it returns ErrNotLoopback for an address that other hosts can reach.
 func (p *PeerTLS) Listen(address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
-	if err != nil || p == nil {
-		return l, err
+	if err != nil {
+		return nil, err
 	}
-	return tls.NewListener(l, &tls.Config{
-		MinVersion:         tls.VersionTLS12,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return p.config.Get(), nil },
-	}), nil
+
+	if p != nil {
+		return tls.NewListener(l, &tls.Config{
+			MinVersion:         tls.VersionTLS12,
+			GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return p.config(), nil },
+		}), nil
+	}
+
+	if bound, isTCP := l.Addr().(*net.TCPAddr); !isTCP || !bound.IP.IsLoopback() {
+		return nil, errors.Join(fmt.Errorf("%s %w", address, ErrNotLoopback), l.Close())
+	}
+
+	return l, nil
 }
 
 // Dial connects to another process and completes the handshake.
 func (p *PeerTLS) Dial(ctx context.Context, address string) (net.Conn, error) {
-	if p == nil {
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil || p == nil {
+		return conn, err
 	}
-	return (&tls.Dialer{Config: p.config.Get()}).DialContext(ctx, "tcp", address)
+
+	return p.Handshake(ctx, conn)
+}
+
+// Handshake runs the client's handshake on conn, and closes conn if that fails. p must not be nil.
+func (p *PeerTLS) Handshake(ctx context.Context, conn net.Conn) (net.Conn, error) {
+	secured := tls.Client(conn, p.config())
+
+	err := secured.HandshakeContext(ctx)
+	if err == nil {
+		return secured, nil
+	}
+
+	_ = conn.Close() // the handshake error is the cause
+
+	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, isPlaintext := errors.AsType[tls.RecordHeaderError](err)
+
+	if isUntrusted || isPlaintext {
+		return nil, fmt.Errorf("%w; every service needs the same --internal-secret, or a valid certificate of the same CA", err)
+	}
+
+	return nil, err
 }

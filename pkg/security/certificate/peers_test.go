@@ -102,6 +102,19 @@ func TestNoFilesMeansPlaintext(t *testing.T) {
 	require.ErrorContains(t, err, `must be set together, got "ca.pem", "" and ""`)
 }
 
+func TestPlaintextListensOnlyOnLoopback(t *testing.T) {
+	var plaintext *certificate.PeerTLS
+
+	for _, address := range []string{"0.0.0.0:0", ":0"} {
+		_, err := plaintext.Listen(address)
+		require.ErrorIs(t, err, certificate.ErrNotLoopback, address)
+	}
+
+	l, err := plaintext.Listen("localhost:0")
+	require.NoError(t, err)
+	require.NoError(t, l.Close())
+}
+
 func TestCARotation(t *testing.T) {
 	dir, before, after := t.TempDir(), testca.New(t, "before"), testca.New(t, "after")
 	before.Issue(dir, certificate.PeerName)
