@@ -285,9 +285,11 @@ func (f *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 
 		registration := discovery.Registration{
 			ID: consulName(service) + "@" + net.JoinHostPort(host, strconv.Itoa(port)), Name: consulName(service), Address: host, Port: port,
-			Meta: map[string]string{"version": buildVersion()}, TLS: p.internalTLS != nil,
+			Meta: map[string]string{"version": buildVersion()},
 		}
-		p.add(stageFrontend, "consul", func(ctx context.Context) error { return discovery.KeepRegistered(ctx, agent, registration, p.log) }, nil)
+		p.add(stageFrontend, "consul", func(ctx context.Context) error {
+			return discovery.KeepRegistered(ctx, agent, registration, p.ready, p.log)
+		}, nil)
 	}
 	return p.run(ctx, func(context.Context) {
 		p.log.Info("serving", "triflow.service", service, "server.address", listener.Addr().String())

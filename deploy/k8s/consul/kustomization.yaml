@@ -1,8 +1,6 @@
 # Makes the services register in your Consul, and find each other there instead of by DNS. See docs/how-to/deployment.md#consul.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
-resources:
-  - network.yaml
 configMapGenerator:
   - name: triflow
     behavior: merge

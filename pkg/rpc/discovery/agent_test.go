@@ -17,9 +17,6 @@ import (
 
 	"github.com/hashicorp/consul/api"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/triflow/triflow/internal/testing/loopback"
 	"github.com/triflow/triflow/internal/testing/testenv"
@@ -73,8 +70,8 @@ func startConsul(t *testing.T) *api.Client {
 	}
 }
 
-// fakeAgent implements the part of the Consul API that this package uses. It runs health checks 50
-// times as often as configured.
+// fakeAgent implements the part of the Consul API that this package uses. Its health checks do not
+// expire.
 type fakeAgent struct {
 	ctx context.Context
 
@@ -89,7 +86,6 @@ type fakeAgent struct {
 type instance struct {
 	registration api.AgentServiceRegistration
 	passing      bool
-	stop         context.CancelFunc
 }
 
 func startFake(t *testing.T) (*fakeAgent, *api.Client) {
@@ -100,6 +96,7 @@ func startFake(t *testing.T) (*fakeAgent, *api.Client) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("PUT /v1/agent/service/register", f.register)
 	mux.HandleFunc("PUT /v1/agent/service/deregister/{id}", f.deregister)
+	mux.HandleFunc("PUT /v1/agent/check/update/{id}", f.updateCheck)
 	mux.HandleFunc("GET /v1/health/service/{name}", f.health)
 	server := httptest.NewServer(mux)
 	t.Cleanup(func() { cancel(); server.Close() })
@@ -123,47 +120,33 @@ func (f *fakeAgent) register(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	interval, err := time.ParseDuration(in.registration.Check.Interval)
-	if err != nil {
+	f.change(func() { f.services[in.registration.ID] = in })
+}
+
+func (f *fakeAgent) updateCheck(w http.ResponseWriter, r *http.Request) {
+	var update struct {
+		Status string `json:"Status"`
+	}
+	if err := json.NewDecoder(r.Body).Decode(&update); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
 
-	ctx, stop := context.WithCancel(f.ctx)
-	in.stop = stop
-	f.change(func() { f.services[in.registration.ID] = in })
-	go f.check(ctx, in, interval/50)
-}
-
-func (f *fakeAgent) check(ctx context.Context, in *instance, interval time.Duration) {
-	conn, err := grpc.NewClient("passthrough:///"+in.registration.Check.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		return
-	}
-	defer func() { _ = conn.Close() }()
-
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-
-	for {
-		r, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{})
-		passing := err == nil && r.GetStatus() == healthpb.HealthCheckResponse_SERVING
-		if passing != in.passing && ctx.Err() == nil {
-			f.change(func() { in.passing = passing })
+	f.change(func() {
+		for _, in := range f.services {
+			if in.registration.Check.CheckID == r.PathValue("id") {
+				in.passing = update.Status == api.HealthPassing
+				return
+			}
 		}
 
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+		w.WriteHeader(http.StatusNotFound)
+	})
 }
 
 func (f *fakeAgent) deregister(w http.ResponseWriter, r *http.Request) {
 	f.change(func() {
-		if in, ok := f.services[r.PathValue("id")]; ok {
-			in.stop()
+		if _, ok := f.services[r.PathValue("id")]; ok {
 			delete(f.services, r.PathValue("id"))
 			return
 		}

@@ -2,10 +2,13 @@ package discovery_test
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"net"
 	"net/url"
 	"slices"
-	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,7 +30,6 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type testService struct {
 	address string
 	port    int
-	health  *health.Server
 }
 
 func startService(t *testing.T) testService {
@@ -36,9 +38,9 @@ func startService(t *testing.T) testService {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 
-	s := testService{address: l.Addr().String(), port: l.Addr().(*net.TCPAddr).Port, health: health.NewServer()}
+	s := testService{address: l.Addr().String(), port: l.Addr().(*net.TCPAddr).Port}
 	server := grpc.NewServer()
-	healthpb.RegisterHealthServer(server, s.health)
+	healthpb.RegisterHealthServer(server, health.NewServer())
 
 	ended := make(chan error)
 	go func() { ended <- server.Serve(l) }()
@@ -46,14 +48,39 @@ func startService(t *testing.T) testService {
 	return s
 }
 
+func (s testService) registration() discovery.Registration {
+	return discovery.Registration{
+		ID: "shop@" + s.address, Name: "shop", Address: "127.0.0.1", Port: s.port, Meta: map[string]string{"version": "1"},
+	}
+}
+
+// register registers s and reports once that it is ready.
 func (s testService) register(t *testing.T, client *api.Client) (deregister func(context.Context) error) {
 	t.Helper()
-	deregister, err := discovery.Register(t.Context(), client, discovery.Registration{
-		ID: "shop-" + strconv.Itoa(s.port), Name: "shop", Address: "127.0.0.1", Port: s.port,
-		Meta: map[string]string{"version": "1"},
-	})
+
+	deregister, err := discovery.Register(t.Context(), client, s.registration())
 	require.NoError(t, err)
+	require.NoError(t, discovery.ReportHealth(t.Context(), client, s.registration().ID, nil))
+
 	return deregister
+}
+
+// keepRegistered runs KeepRegistered until stop is called or the test ends.
+func (s testService) keepRegistered(t *testing.T, client *api.Client, ready func() error) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+
+	go func() {
+		ended <- discovery.KeepRegistered(ctx, client, s.registration(), ready, slog.New(slog.DiscardHandler))
+	}()
+
+	stop = sync.OnceFunc(func() {
+		cancel()
+		require.NoError(t, <-ended)
+	})
+	t.Cleanup(stop)
+
+	return stop
 }
 
 // recordingConn is a resolver.ClientConn that records updates.
@@ -126,31 +153,62 @@ func testWatchHealthyInstances(t *testing.T, client *api.Client) {
 	first, second := startService(t), startService(t)
 	l := watch(t, client)
 	l.await(t)
-	first.register(t, client)
+
+	var isFirstFailing atomic.Bool
+
+	first.keepRegistered(t, client, func() error {
+		if isFirstFailing.Load() {
+			return errors.New("no leader")
+		}
+
+		return nil
+	})
 	l.await(t, first)
-	deregister := second.register(t, client)
+
+	stopSecond := second.keepRegistered(t, client, func() error { return nil })
 	l.await(t, first, second)
-	first.health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
+
+	isFirstFailing.Store(true)
 	l.await(t, second)
-	first.health.SetServingStatus("", healthpb.HealthCheckResponse_SERVING)
+
+	isFirstFailing.Store(false)
 	l.await(t, first, second)
-	require.NoError(t, deregister(t.Context()))
+
+	stopSecond()
 	l.await(t, first)
 }
 
-// Only newer Consul versions reject an unknown service ID, so this test uses the fake.
-func TestIntegrationLostRegistrationIsDetected(t *testing.T) {
+func TestLostRegistrationIsRepeated(t *testing.T) {
+	_, client := startFake(t)
+	testLostRegistrationIsRepeated(t, client)
+}
+
+func TestIntegrationLostRegistrationIsRepeated(t *testing.T) {
+	testLostRegistrationIsRepeated(t, startConsul(t))
+}
+
+func testLostRegistrationIsRepeated(t *testing.T, client *api.Client) {
+	s := startService(t)
+	s.keepRegistered(t, client, func() error { return nil })
+	watch(t, client).await(t, s)
+
+	require.NoError(t, client.Agent().ServiceDeregister(s.registration().ID))
+	watch(t, client).await(t, s)
+}
+
+func TestIntegrationSilentInstanceIsRemoved(t *testing.T) {
 	client := startConsul(t)
-	deregister, err := discovery.Register(t.Context(), client, discovery.Registration{ID: "logs@10.0.0.1:1", Name: "logs", Address: "127.0.0.1", Port: 1})
-	require.NoError(t, err)
-	require.False(t, discovery.IsUnregistered(t.Context(), client, "logs@10.0.0.1:1"))
-	require.NoError(t, deregister(t.Context()))
-	require.True(t, discovery.IsUnregistered(t.Context(), client, "logs@10.0.0.1:1"))
+	s := startService(t)
+	l := watch(t, client)
+
+	s.register(t, client)
+	l.await(t, s)
+	l.await(t)
 }
 
 func TestDeregisterReturnsAgentError(t *testing.T) {
 	_, client := startFake(t)
-	deregister := testService{port: 1}.register(t, client)
+	deregister := testService{address: "127.0.0.1:1", port: 1}.register(t, client)
 	require.NoError(t, deregister(t.Context()))
 	require.Error(t, deregister(t.Context()))
 }

@@ -5,52 +5,65 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/hashicorp/consul/api"
 
 	"github.com/triflow/triflow/internal/ctxtime"
 )
 
 const (
-	registerTimeout   = 5 * time.Second
+	// reportInterval also applies after errors, because an agent that is reachable again lists no
+	// instances until they report.
+	reportInterval    = time.Second
+	reportTimeout     = 2 * time.Second
 	deregisterTimeout = time.Second
-	// registerInterval is how often the registration is verified. An agent that has lost its state
-	// reports that there are no instances until they register again.
-	registerInterval = 2 * time.Second
-	maxRegisterDelay = 10 * time.Second
 )
 
-// KeepRegistered keeps a service registered in Consul until ctx is canceled. Errors are logged and
-// retried, so an unavailable agent does not stop the service.
-func KeepRegistered(ctx context.Context, agent *api.Client, registration Registration, log *slog.Logger) error {
-	retry := backoff.NewExponentialBackOff()
-	retry.MaxInterval = maxRegisterDelay
-	cleanup := func(context.Context) error { return nil }
-	for registered := false; ctx.Err() == nil; {
-		wait := registerInterval
-		attemptCtx, cancel := context.WithTimeout(ctx, registerTimeout)
-		// Registering again would restart the health check.
-		if !registered || IsUnregistered(attemptCtx, agent, registration.ID) {
-			deregister, err := Register(attemptCtx, agent, registration)
-			registered = err == nil
-			if registered {
-				retry.Reset()
+// KeepRegistered registers an instance in Consul, and reports the result of ready once per second until
+// ctx is canceled. It then deregisters the instance and returns nil. Errors are logged and retried, so
+// an unavailable agent does not stop the service.
+func KeepRegistered(ctx context.Context, agent *api.Client, r Registration, ready func() error, log *slog.Logger) error {
+	var deregister func(context.Context) error // nil until the first registration
 
-				cleanup = deregister
-			} else if ctx.Err() == nil {
-				wait = retry.NextBackOff()
-				log.Warn("Consul registration failed, retrying", "error", err, "delay", wait)
-			}
+	report := func() error {
+		ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+		defer cancel()
+
+		if deregister != nil && ReportHealth(ctx, agent, r.ID, ready()) == nil {
+			return nil
 		}
-		cancel()
 
-		_ = ctxtime.Sleep(ctx, wait) // the loop checks ctx
+		// The agent does not know the instance yet, or may have lost its state.
+		next, err := Register(ctx, agent, r)
+		if err != nil {
+			return err
+		}
+
+		deregister = next
+
+		return ReportHealth(ctx, agent, r.ID, ready())
+	}
+
+	wasFailing := false
+
+	for range ctxtime.TicksFromNow(ctx, reportInterval) {
+		err := report()
+		if err != nil && !wasFailing && ctx.Err() == nil {
+			log.Warn("Consul registration failed, retrying", "error", err)
+		}
+
+		wasFailing = err != nil
+	}
+
+	if deregister == nil {
+		return nil
 	}
 
 	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deregisterTimeout)
 	defer cancel()
-	if err := cleanup(cleanupCtx); err != nil {
+
+	if err := deregister(cleanupCtx); err != nil {
 		log.Warn("Consul deregistration failed", "error", err)
 	}
+
 	return nil
 }

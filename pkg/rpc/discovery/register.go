@@ -4,23 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"strconv"
+	"time"
 
 	"github.com/hashicorp/consul/api"
 )
 
-// Registration describes a service instance that serves gRPC health checks at Address and Port.
+// healthTTL is how long a report of health lasts. One slow report must not move partitions.
+const healthTTL = 5 * time.Second
+
+// Registration describes a service instance.
 type Registration struct {
 	ID      string // instance ID, stable across restarts
 	Name    string // service name
 	Address string // advertised host, without a port
 	Port    int    // 1 to 65535
 	Meta    map[string]string
-	// TLS makes health checks use TLS. With mutual TLS, the agent also needs a client certificate
-	// and enable_agent_tls_for_checks.
-	TLS bool
 }
 
 func (r Registration) validate() error {
@@ -37,15 +35,26 @@ func (r Registration) validate() error {
 	return errors.Join(errs...)
 }
 
-// IsUnregistered reports whether the agent responds that it does not know an instance.
-func IsUnregistered(ctx context.Context, client *api.Client, id string) bool {
-	_, _, err := client.Agent().Service(id, (&api.QueryOptions{}).WithContext(ctx))
-	var response api.StatusError
-	return errors.As(err, &response) && response.Code == http.StatusNotFound
+func checkID(instanceID string) string { return instanceID + ":ready" }
+
+// ReportHealth makes a registered instance discoverable for healthTTL if readyErr is nil, and otherwise
+// marks it as critical. Instances report their own health because Consul has no credentials for their
+// ports. It returns an error if the agent does not know the instance.
+func ReportHealth(ctx context.Context, client *api.Client, id string, readyErr error) error {
+	status, output := api.HealthPassing, ""
+	if readyErr != nil {
+		status, output = api.HealthCritical, readyErr.Error()
+	}
+
+	if err := client.Agent().UpdateTTLOpts(checkID(id), output, status, new(api.QueryOptions).WithContext(ctx)); err != nil {
+		return fmt.Errorf("report the health of %s: %w", id, err)
+	}
+
+	return nil
 }
 
-// Register adds or replaces an instance in Consul. It becomes discoverable after its first
-// successful health check. Call deregister before the instance stops serving.
+// Register adds or replaces an instance in Consul. It becomes discoverable through ReportHealth. Call
+// deregister before the instance stops serving.
 func Register(ctx context.Context, client *api.Client, r Registration) (deregister func(context.Context) error, err error) {
 	if err := r.validate(); err != nil {
 		return nil, fmt.Errorf("register %s: %w", r.ID, err)
@@ -54,13 +63,9 @@ func Register(ctx context.Context, client *api.Client, r Registration) (deregist
 	err = client.Agent().ServiceRegisterOpts(&api.AgentServiceRegistration{
 		ID: r.ID, Name: r.Name, Address: r.Address, Port: r.Port, Meta: r.Meta,
 		Check: &api.AgentServiceCheck{
-			Name:                           "gRPC health",
-			GRPC:                           net.JoinHostPort(r.Address, strconv.Itoa(r.Port)),
-			GRPCUseTLS:                     r.TLS,
-			TLSSkipVerify:                  r.TLS, // certificates do not list the dynamic instance addresses
-			Interval:                       "2s",
-			Timeout:                        "1s",
-			FailuresBeforeCritical:         2,    // one slow response must not move partitions
+			CheckID: checkID(r.ID),
+			Name: "Readiness",
+			TTL: healthTTL.String(),
 			DeregisterCriticalServiceAfter: "1m", // Consul's minimum
 		},
 	}, api.ServiceRegisterOpts{ReplaceExistingChecks: true}.WithContext(ctx))

@@ -48,7 +48,7 @@ func configurePeerTLS(c *tls.Config, caPool *x509.CertPool) {
 	c.ClientCAs = caPool
 	c.ClientAuth = tls.RequireAndVerifyClientCert
 	c.VerifyConnection = verifyPeerName
-	c.NextProtos = []string{"h2"}   // required by external gRPC clients
+	c.NextProtos = []string{"h2"}   // required by gRPC clients, such as health probes
 	c.SessionTicketsDisabled = true // resumed sessions would bypass a CA change
 }
 
