@@ -264,7 +264,7 @@ func (a authorizer) identifier(r *http.Request, pattern string) identifyFunc {
 
 	ctx, authorization, session := r.Context(), r.Header.Get("Authorization"), cookieValue(r, sessionCookie)
 	requested, err := requestedTenant(r.Header, a.tenantHeaders)
-	isAnonymousSender := role == auth.Send && a.control.HasGeneratedToken()
+	isSenderWithoutAuthFile := role == auth.Send && a.control.HasGeneratedToken()
 
 	return func() (auth.Caller, error) {
 		switch {
@@ -273,8 +273,13 @@ func (a authorizer) identifier(r *http.Request, pattern string) identifyFunc {
 		case !a.control.RequiresToken():
 			tenantID := cmp.Or(requested, tenant.Default)
 			return auth.Caller{Tenant: tenantID}, nil
-		case isAnonymousSender:
-			return auth.Caller{Role: auth.Send, Tenant: cmp.Or(requested, tenant.Default)}, nil
+		case isSenderWithoutAuthFile:
+			tenantID, err := a.control.SenderTenant(ctx, authorization, requested)
+			if err != nil {
+				return auth.Caller{}, err
+			}
+
+			return auth.Caller{Role: auth.Send, Tenant: tenantID}, nil
 		case session == "" || auth.BearerToken(authorization) != "":
 			return a.control.AuthorizeRequest(ctx, authorization, requested, role)
 		}

@@ -204,10 +204,8 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		setSecurityHeaders(w.Header())
 
-		acceptsAnonymous := !deps.Access.RequiresToken() || deps.Access.HasGeneratedToken()
-
 		err := origin.Check(r)
-		if err == nil && acceptsAnonymous {
+		if err == nil && deps.Access.AcceptsAnonymousSender(tenant.Default) {
 			err = deps.Guard.CheckHost(r)
 		}
 		if err != nil {

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"os"
+	"slices"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/datadir"
 	"github.com/triflow/triflow/pkg/security/auth"
@@ -33,11 +34,11 @@ func (p *process) setupAuth(cfg auth.Config, demoToken string) (err error) {
 	return err
 }
 
-// authFor returns the authenticator of a listener that serves stored data. If other hosts can reach
-// the address and no authentication is configured, it requires the generated token.
-func (p *process) authFor(address string) (_ *auth.Authenticator, err error) {
+// authFor returns the authenticator of public listeners. If other hosts can reach one of the addresses
+// and no authentication is configured, it requires the generated token.
+func (p *process) authFor(addresses ...string) (_ *auth.Authenticator, err error) {
 	isInMemory := p.listen != nil
-	if isInMemory || !origin.IsExposed(address) || p.auth.IsEnabled() {
+	if isInMemory || !slices.ContainsFunc(addresses, origin.IsExposed) || p.auth.IsEnabled() {
 		return p.auth, nil
 	}
 
@@ -68,8 +69,9 @@ func (p *process) addAuthState() {
 
 	p.access.isStateAdded = true
 	p.add(stageFrontend, "authentication", p.access.state.Run, func() error {
-		// The sampling service stores the token, and is not discovered until it is ready.
-		if p.access.generated == nil || p.service == "sampling" {
+		// The sampling service stores the token, and is not discovered until it is ready. Ingestion
+		// must accept telemetry while sampling is down.
+		if p.access.generated == nil || p.service == "sampling" || p.service == "ingestion" {
 			return nil
 		}
 
@@ -91,5 +93,5 @@ func (p *process) writeToken(token string) {
 		}
 	}
 
-	p.log.Info(`other hosts can reach this process, so it requires the generated token; "triflow tools token" prints it`, "file.path", path)
+	p.log.Info(`other hosts can reach this process, so it requires the generated token, except for sending to the tenant default; "triflow tools token" prints it`, "file.path", path)
 }

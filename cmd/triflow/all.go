@@ -18,6 +18,7 @@ import (
 	"github.com/triflow/triflow/gateway/web"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/origin"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -113,6 +114,10 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 			tokenUsers = "the API"
 
 			fmt.Fprintf(out, "             %s\n", web.MissingMessage)
+		}
+
+		if !origin.IsExposed(c.Gateway.Listen) {
+			tokenUsers = "other hosts, unless they send to the tenant default"
 		}
 
 		fmt.Fprintf(out, "  REST       %s://%s/api/v1/services (OpenAPI: /openapi.json)\n", scheme, localAddress(g.Addr()))

@@ -43,9 +43,14 @@ func (p *process) sampling(cfg sampling.Config) (*sampling.Service, error) {
 		return nil, err
 	}
 
+	samplerAccess, err := p.authFor(cfg.RemoteGRPC, cfg.RemoteHTTP)
+	if err != nil {
+		return nil, err
+	}
+
 	s, err := sampling.New(cfg, sampling.Deps{
 		Log: p.logger("sampling"), Meter: p.meter("sampling"), Memory: p.memory.Budget, Now: now, Dir: dir, IsShortLived: p.memory.IsShortLived,
-		Access: p.auth, AgentAccess: agentAccess, Guard: p.guard, Peers: p.internalTLS, Listen: p.listen, Dial: p.dialAddress,
+		Access: samplerAccess, AgentAccess: agentAccess, Guard: p.guard, Peers: p.internalTLS, Listen: p.listen, Dial: p.dialAddress,
 	})
 	if err != nil {
 		return nil, err
@@ -201,9 +206,14 @@ func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingest
 		return nil, err
 	}
 
+	access, err := p.authFor(cfg.GRPC, cfg.HTTP)
+	if err != nil {
+		return nil, err
+	}
+
 	s, err := ingestion.New(cfg, ingestion.Deps{
 		Log: p.logger("ingestion"), Meter: p.meter("ingestion"), Memory: p.memory.Budget, Now: now, Rand: rand.Float64, Dir: dir, DiskErr: p.volume.Err,
-		LookupEnv: os.LookupEnv, Auth: p.auth, Guard: p.guard, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
+		LookupEnv: os.LookupEnv, Auth: access, Guard: p.guard, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
 		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
 		Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
 		Sampling: samplingv1.NewAgentServiceClient(p.conn("sampling")), Redis: p.redis, Listen: p.listen, LocalListener: p.demoListener,

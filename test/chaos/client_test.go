@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -30,7 +29,7 @@ const (
 // concurrent use.
 type client struct {
 	http *http.Client
-	// token is sent to the API, unless it is empty. It must not change during calls.
+	// token is sent with every request, unless it is empty. It must not change during calls.
 	token string
 
 	mu                  sync.Mutex // guards the fields below
@@ -69,7 +68,7 @@ func (c *client) do(ctx context.Context, method, url, tenant, contentType string
 	if tenant != "" {
 		request.Header.Set("X-Scope-OrgID", tenant)
 	}
-	if c.token != "" && strings.HasPrefix(request.URL.Path, "/api/") {
+	if c.token != "" {
 		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	if contentType != "" {

@@ -106,7 +106,7 @@ func newCluster(t *testing.T, network *netns.Network, replicas int) *cluster {
 	return c
 }
 
-// readToken gives the client the token that a gateway requires on an address other than loopback.
+// readToken gives the client the token that the gateway and ingestion require on an address other than loopback.
 func (c *cluster) readToken() error {
 	token, err := os.ReadFile(filepath.Join(c.Instances("gateway")[0].Dir, "token"))
 	if err != nil {

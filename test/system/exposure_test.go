@@ -56,8 +56,10 @@ func TestDataOutlastsARestartWithoutDataFlag(t *testing.T) {
 func TestExposedGatewayRequiresTheGeneratedToken(t *testing.T) {
 	t.Parallel()
 
-	data, opamp := t.TempDir(), freePorts(t, 1)[0]
-	args := allOnFreePorts("--data", data, "--gateway-listen=0.0.0.0:0", "--ingestion-http=0.0.0.0:0", "--sampling-opamp=0.0.0.0:"+opamp)
+	data, ports := t.TempDir(), freePorts(t, 2)
+	opamp, remoteSampling := ports[0], ports[1]
+	args := allOnFreePorts("--data", data, "--gateway-listen=0.0.0.0:0", "--ingestion-http=0.0.0.0:0", 
+		"--sampling-opamp=0.0.0.0:"+opamp, "--sampling-remote-http=0.0.0.0:"+remoteSampling)
 	p := start(t, args...)
 	rest, path := p.match(`Home page +(http://127\.0\.0\.1:\d+)`)[0], p.match(`Token +(\S+)`)[0]
 
@@ -88,17 +90,30 @@ func TestExposedGatewayRequiresTheGeneratedToken(t *testing.T) {
 		require.Equal(t, http.StatusUnauthorized, code, r.url)
 	}
 
-	// Senders need no token, and the header selects the tenant.
-	code, text := doRequest(t, http.MethodPost, p.match(`(\S+) over HTTP`)[0]+"/v1/logs", oneLogRecord, "X-Scope-OrgID", "acme")
-	require.Equal(t, http.StatusOK, code, text)
+	// Senders need the token for every tenant but the default one.
+	for _, r := range []struct{ method, url, body string }{
+		{method: http.MethodPost, url: p.match(`(\S+) over HTTP`)[0] + "/v1/logs", body: oneLogRecord},
+		{method: http.MethodPost, url: rest + "/api/v1/alerts", body: `{"version":"4","alerts":[]}`},
+		{method: http.MethodGet, url: "http://127.0.0.1:" + remoteSampling + "/sampling?service=payroll"},
+	} {
+		code, text := doRequest(t, r.method, r.url, strings.ReplaceAll(r.body, "salaries", "bills"))
+		require.Equal(t, http.StatusOK, code, text)
 
-	code, text = doRequest(t, http.MethodPost, rest+"/api/v1/alerts", `{"version":"4","alerts":[]}`)
-	require.Equal(t, http.StatusOK, code, text)
+		code, text = doRequest(t, r.method, r.url, r.body, "X-Scope-OrgID", "acme")
+		require.Equal(t, http.StatusUnauthorized, code, r.url)
+		require.Contains(t, text, "triflow tools token")
+
+		code, _ = doRequest(t, r.method, r.url, r.body, "X-Scope-OrgID", "acme", "Authorization", "Bearer wrong")
+		require.Equal(t, http.StatusUnauthorized, code, r.url)
+
+		code, text = doRequest(t, r.method, r.url, r.body, "X-Scope-OrgID", "acme", "Authorization", bearer)
+		require.Equal(t, http.StatusOK, code, text)
+	}
 
 	awaitLogRecord(t, p, rest, "Authorization", bearer, "X-Scope-OrgID", "acme")
 
 	for _, path := range []string{"/api/v1/logs", "/api/v1/documents", "/api/v1/config"} {
-		code, text = doRequest(t, http.MethodGet, rest+path, "", "Authorization", bearer)
+		code, text := doRequest(t, http.MethodGet, rest+path, "", "Authorization", bearer)
 		require.Equal(t, http.StatusOK, code, text)
 		require.NotContains(t, text, "salaries")
 		require.NotContains(t, text, token)

@@ -215,10 +215,28 @@ func (a *Authenticator) AuthorizeTenant(ctx context.Context, caller Caller, requ
 	return caller, nil
 }
 
-// AuthorizeSender calls AuthorizeRequest for the Send role and returns the caller's tenant. If
-// authentication is disabled, it returns requestedTenant, which may be empty or invalid.
+// AcceptsAnonymousSender reports whether a sender needs no token for a tenant. The empty name is the
+// default tenant.
+func (a *Authenticator) AcceptsAnonymousSender(requestedTenant string) bool {
+	if a.HasGeneratedToken() {
+		return requestedTenant == "" || requestedTenant == tenant.Default
+	}
+
+	return !a.RequiresToken()
+}
+
+// AuthorizeSender returns the tenant of a sender, or an *Error. With an auth file, it calls
+// AuthorizeRequest for the Send role. Otherwise it returns requestedTenant, which may be empty or invalid.
 func (a *Authenticator) AuthorizeSender(ctx context.Context, authorization, requestedTenant string) (string, error) {
-	if !a.RequiresToken() {
+	if a.AcceptsAnonymousSender(requestedTenant) {
+		return requestedTenant, nil
+	}
+
+	if a.HasGeneratedToken() {
+		if err := a.checkGeneratedToken(ctx, authorization, requestedTenant); err != nil {
+			return "", err
+		}
+
 		return requestedTenant, nil
 	}
 

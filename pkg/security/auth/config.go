@@ -11,7 +11,7 @@ type Config struct {
 	CertFile     string `name:"tls-cert-file" type:"path" help:"PEM certificate chain for the OTLP receivers and the gateway. Reloaded on change. If unset, TLS is disabled." placeholder:"FILE"`
 	KeyFile      string `name:"tls-key-file" type:"path" help:"PEM private key for --tls-cert-file." placeholder:"FILE"`
 	ClientCAFile string `name:"tls-client-ca-file" type:"path" help:"PEM CA bundle for verifying clients. If set, all clients, including browsers, must present a certificate." placeholder:"FILE"`
-	File         string `name:"auth-file" type:"path" help:"YAML file of bearer tokens, OIDC issuers and their roles (send, read, operate). Reloaded on change. If unset, a gateway or OpAMP address other than loopback requires a generated token, and sending requires none." placeholder:"FILE"`
+	File         string `name:"auth-file" type:"path" help:"YAML file of bearer tokens, OIDC issuers and their roles (send, read, operate). Reloaded on change. If unset, an address other than loopback requires a generated token, except for sending to the tenant default." placeholder:"FILE"`
 }
 
 // Validate returns all configuration errors, joined.

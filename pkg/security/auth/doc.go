@@ -1,7 +1,8 @@
 // Package auth provides TLS, authentication and authorization for public listeners. Callers present
 // a static bearer token from the auth file or a JWT from an OpenID Connect issuer, which determines
 // their role and tenant. Without an auth file, a listener that other hosts can reach admits only a
-// generated token. A nil Authenticator uses plaintext and allows all requests for any tenant.
+// generated token, and senders to the default tenant. A nil Authenticator uses plaintext and allows
+// all requests for any tenant.
 //
 // Browsers exchange a static token or an OpenID Connect authorization code for a session, which is
 // an encrypted cookie. The server stores only the IDs of the sessions that users have ended.

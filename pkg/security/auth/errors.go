@@ -10,8 +10,8 @@ import (
 // Error is an authentication or authorization failure. Its gRPC code is Unauthenticated,
 // PermissionDenied or, if the issuer or the shared state is unreachable, Unavailable.
 type Error struct {
-	// Reason is one of no_token, unknown_token, expired_token, issuer, role, tenant, session and
-	// login.
+	// Reason is one of no_token, unknown_token, expired_token, issuer, role, tenant, session,
+	// state and login.
 	Reason  string
 	code    codes.Code
 	message string
@@ -25,6 +25,7 @@ var (
 	errInvalidSession      = &Error{"session", codes.Unauthenticated, "session is no longer valid"}
 	errSessionExpired      = &Error{"session", codes.Unauthenticated, "session has expired"}
 	errSessionsUnavailable = &Error{"session", codes.Unavailable, "sessions cannot be checked until the sampling service is available"}
+	errTokenUnavailable = &Error{"state", codes.Unavailable, "the generated token cannot be checked until the sampling service is available"}
 	errIssuerUnavailable   = &Error{"issuer", codes.Unavailable, "token issuer is unavailable"}
 )
 

@@ -1,8 +1,12 @@
 package auth
 
 import (
+	"context"
 	"crypto/sha256"
+	"fmt"
 	"sync"
+
+	"google.golang.org/grpc/codes"
 
 	"github.com/triflow/triflow/pkg/tenant"
 )
@@ -11,7 +15,8 @@ import (
 const GeneratedTokenName = "operator"
 
 // NewWithGeneratedToken is like New for a listener that must not be open although cfg has no auth
-// file. It admits only the token of deps.Shared, which has every role in every tenant.
+// file. It admits the token of deps.Shared, which has every role in every tenant, and senders to the
+// default tenant.
 func NewWithGeneratedToken(cfg Config, deps Deps) (*Authenticator, error) {
 	a, err := newAuthenticator(cfg, deps)
 	if err != nil {
@@ -23,8 +28,8 @@ func NewWithGeneratedToken(cfg Config, deps Deps) (*Authenticator, error) {
 	return a, nil
 }
 
-// HasGeneratedToken reports whether a was created by NewWithGeneratedToken. Senders then need no
-// token, and requests select their tenant as they do without authentication.
+// HasGeneratedToken reports whether a was created by NewWithGeneratedToken. Requests with the token
+// then select their tenant as they do without authentication.
 func (a *Authenticator) HasGeneratedToken() bool {
 	if a == nil {
 		return false
@@ -33,6 +38,22 @@ func (a *Authenticator) HasGeneratedToken() bool {
 	_, isGenerated := a.credentials.(*generatedCredentials)
 
 	return isGenerated
+}
+
+// checkGeneratedToken returns an *Error unless a sender to requestedTenant has the generated token.
+func (a *Authenticator) checkGeneratedToken(ctx context.Context, authorization, requestedTenant string) error {
+	switch {
+	case BearerToken(authorization) == "":
+		return a.countRejection(ctx, &Error{"no_token", codes.Unauthenticated, fmt.Sprintf(
+			`tenant %.64q requires a token; without one, other hosts can send only to the tenant %q. Set the header Authorization: Bearer <token>, `+
+				`with a send token of --auth-file, or with the token that "triflow tools token" prints`, requestedTenant, tenant.Default)})
+	case a.shared.Token() == "":
+		return a.countRejection(ctx, errTokenUnavailable) // the sender would discard its data after a 401
+	}
+
+	_, err := a.Authenticate(ctx, authorization)
+
+	return err
 }
 
 // generatedCredentials follows the token of the shared state. It is safe for concurrent use.

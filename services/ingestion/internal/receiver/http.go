@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/services/ingestion/internal/buffer"
 )
@@ -51,7 +52,7 @@ func (rcv *Receiver) withOriginChecks(h http.Handler) http.Handler {
 	crossOrigin := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var err error
-		if !rcv.deps.Auth.RequiresToken() {
+		if rcv.deps.Auth.AcceptsAnonymousSender(tenant.Default) {
 			err = rcv.deps.Guard.CheckHost(r)
 		}
 		if err == nil && crossOrigin.Check(r) != nil && !isAllowed(r) {

@@ -67,10 +67,10 @@ func (req *exportRequest) begin(ctx context.Context, authorization string) *reje
 	return admissionRejection(v)
 }
 
-// unverifiedTenant returns the tenant to which an unauthenticated request is attributed. With
-// authentication enabled that is none, because the header could be forged.
+// unverifiedTenant returns the tenant to which an unauthenticated request is attributed. If the
+// tenant requires a token, that is none, because the header could be forged.
 func (rcv *Receiver) unverifiedTenant(name string) string {
-	if rcv.deps.Auth.RequiresToken() {
+	if !rcv.deps.Auth.AcceptsAnonymousSender(name) {
 		return ""
 	}
 	return cmp.Or(name, tenant.Default)
