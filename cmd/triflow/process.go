@@ -44,7 +44,7 @@ type commonFlags struct {
 	Memory       int64        `name:"memory-limit" type:"bytes" default:"0" help:"Process memory limit, at least 128MiB. Caches and buffers follow it. The Go runtime's limit is lower by 10% or 48MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
 	LogLevel     string       `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Minimum log level: debug, info, warn or error."`
 	LogFormat    string       `name:"log-format" default:"text" enum:"text,json" help:"Log format: text or json."`
-	Profiles     bool         `name:"profiles" help:"Serve pprof profiles at /debug/pprof/ on the admin address."`
+	Profiles     bool         `name:"profiles" help:"Serve pprof profiles at /debug/pprof/ on the admin port, only to clients of a loopback address such as kubectl port-forward."`
 
 	InternalSecret settings.Secret `name:"internal-secret" help:"Secret of at least 32 random characters, equal on all services, from which they derive certificates for mTLS. Internal ports on an address other than loopback require it or the --internal-tls-* files." placeholder:"SECRET"`
 	InternalCA   string       `name:"internal-tls-ca-file" type:"path" help:"PEM CA bundle for mTLS between services, including Raft and attestation. Peer certificates must have the DNS name triflow. Reloaded on change." placeholder:"FILE"`
@@ -276,9 +276,9 @@ func (p *process) serveAdmin(address string) error {
 
 	mux := p.admin(http.HandlerFunc(p.serveMetrics))
 	if p.flags.Profiles {
-		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+		mux.Handle("GET /debug/pprof/", origin.LoopbackOnly(http.HandlerFunc(pprof.Index)))
+		mux.Handle("GET /debug/pprof/profile", origin.LoopbackOnly(http.HandlerFunc(pprof.Profile)))
+		mux.Handle("GET /debug/pprof/trace", origin.LoopbackOnly(http.HandlerFunc(pprof.Trace)))
 	}
 
 	server := &http.Server{Handler: p.guard.Handler(mux), ReadHeaderTimeout: rpcTimeout}

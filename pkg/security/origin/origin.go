@@ -54,8 +54,8 @@ func NewGuard(allowedHosts []string, log *slog.Logger) *Guard {
 // the address of the connection also protects wildcard listeners and kubectl port-forward. TLS
 // requests are exempt, because the browser has checked the name against the certificate.
 func (g *Guard) CheckHost(r *http.Request) error {
-	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	if !ok || !local.IP.IsLoopback() || r.TLS != nil {
+	local, isLoopback := localAddress(r)
+	if !isLoopback || r.TLS != nil {
 		return nil
 	}
 
@@ -108,6 +108,24 @@ func (g *Guard) Handler(next http.Handler) http.Handler {
 
 		next.ServeHTTP(w, r)
 	})
+}
+
+// LoopbackOnly responds with 403 to requests that did not arrive on a loopback address.
+func LoopbackOnly(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, isLoopback := localAddress(r); !isLoopback {
+			http.Error(w, "this path is served only on a loopback address; use kubectl port-forward or an SSH tunnel", http.StatusForbidden)
+			return
+		}
+
+		next.ServeHTTP(w, r)
+	})
+}
+
+// localAddress returns the TCP address on which r arrived, or nil.
+func localAddress(r *http.Request) (address *net.TCPAddr, isLoopback bool) {
+	address, isTCP := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	return address, isTCP && address.IP.IsLoopback()
 }
 
 // IsExposed reports whether other hosts may reach a listen address of the form host:port. An empty

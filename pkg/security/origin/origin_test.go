@@ -64,3 +64,15 @@ func TestValidateHosts(t *testing.T) {
 		require.ErrorContains(t, origin.ValidateHosts([]string{name}), "allowed-hosts must be")
 	}
 }
+
+func TestLoopbackOnly(t *testing.T) {
+	handler := origin.LoopbackOnly(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+
+	for ip, want := range map[string]int{"127.0.0.1": http.StatusOK, "::1": http.StatusOK, "192.0.2.1": http.StatusForbidden} {
+		ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP(ip)})
+		response := httptest.NewRecorder()
+
+		handler.ServeHTTP(response, httptest.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/", http.NoBody))
+		require.Equal(t, want, response.Code, ip)
+	}
+}
