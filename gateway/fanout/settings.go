@@ -14,6 +14,7 @@ type settingKey struct{ Name, Source, Version, Fault string }
 func mergeRuntimeConfigs(all []*ingestionv1.ListRuntimeConfigsResponse, coverage *ingestionv1.Coverage) *ingestionv1.ListRuntimeConfigsResponse {
 	type row = ingestionv1.RuntimeConfig
 	out := &ingestionv1.ListRuntimeConfigsResponse{Coverage: coverage}
+	out.AcceptsAnonymousSenders = slices.ContainsFunc(all, (*ingestionv1.ListRuntimeConfigsResponse).GetAcceptsAnonymousSenders)
 	out.Settings = mergeByKey(flatten(all, (*ingestionv1.ListRuntimeConfigsResponse).GetSettings), func(s *row) settingKey {
 		return settingKey{s.GetName(), s.GetSource(), s.GetVersion(), s.GetError()}
 	}, func(same []*row) *row {

@@ -250,6 +250,7 @@ func (s *Service) initAPI() error {
 		Now: s.deps.Now, Receiver: s.receiver, Router: s.router, Admission: s.admission,
 		Senders: s.senders, Faults: s.faults, Settings: s.settings, Queues: s.queues, Attestor: s.attestor,
 		Assembly: s.deps.Assembly, Sampling: s.deps.Sampling, GlobalLimits: s.deps.Redis != nil,
+		AcceptsAnonymousSenders: s.deps.Auth.HasGeneratedToken(),
 	})
 	if err := registerMetrics(s.deps.Meter, s); err != nil {
 		return fmt.Errorf("register metrics: %w", err)

@@ -40,6 +40,9 @@ type Deps struct {
 	Assembly     AssemblyClient        // optional
 	Sampling     SamplingClient        // optional
 	GlobalLimits bool                  // tenant limits are shared through Redis
+
+	// AcceptsAnonymousSenders is true if other hosts can send without credentials.
+	AcceptsAnonymousSenders bool
 }
 
 // Server implements the ingestion gRPC service. It is safe for concurrent use.
@@ -181,7 +184,7 @@ func (s *Server) GetDataFlow(ctx context.Context, _ *ingestionv1.GetDataFlowRequ
 
 // ListRuntimeConfigs returns the state of the reloadable settings.
 func (s *Server) ListRuntimeConfigs(context.Context, *ingestionv1.ListRuntimeConfigsRequest) (*ingestionv1.ListRuntimeConfigsResponse, error) {
-	out := &ingestionv1.ListRuntimeConfigsResponse{}
+	out := &ingestionv1.ListRuntimeConfigsResponse{AcceptsAnonymousSenders: s.deps.AcceptsAnonymousSenders}
 	for _, set := range s.deps.Settings {
 		state, _ := set.Status()
 		out.Settings = append(out.Settings, state)

@@ -2434,11 +2434,13 @@ func (*ListRuntimeConfigsRequest) Descriptor() ([]byte, []int) {
 // ListRuntimeConfigsResponse has one entry per configuration, or one per distinct state if
 // instances disagree.
 type ListRuntimeConfigsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Settings      []*RuntimeConfig       `protobuf:"bytes,1,rep,name=settings,proto3" json:"settings,omitempty"`
-	Coverage      *Coverage              `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Settings []*RuntimeConfig       `protobuf:"bytes,1,rep,name=settings,proto3" json:"settings,omitempty"`
+	// Set if an instance accepts telemetry from other hosts without a token or a client certificate.
+	AcceptsAnonymousSenders bool      `protobuf:"varint,2,opt,name=accepts_anonymous_senders,json=acceptsAnonymousSenders,proto3" json:"accepts_anonymous_senders,omitempty"`
+	Coverage                *Coverage `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
 }
 
 func (x *ListRuntimeConfigsResponse) Reset() {
@@ -2476,6 +2478,13 @@ func (x *ListRuntimeConfigsResponse) GetSettings() []*RuntimeConfig {
 		return x.Settings
 	}
 	return nil
+}
+
+func (x *ListRuntimeConfigsResponse) GetAcceptsAnonymousSenders() bool {
+	if x != nil {
+		return x.AcceptsAnonymousSenders
+	}
+	return false
 }
 
 func (x *ListRuntimeConfigsResponse) GetCoverage() *Coverage {
@@ -3496,9 +3505,10 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"partitions\x18\f \x01(\rR\n" +
 	"partitions\x12)\n" +
 	"\x10total_partitions\x18\r \x01(\rR\x0ftotalPartitions\"\x1b\n" +
-	"\x19ListRuntimeConfigsRequest\"\x99\x01\n" +
+	"\x19ListRuntimeConfigsRequest\"\xd5\x01\n" +
 	"\x1aListRuntimeConfigsResponse\x12?\n" +
 	"\bsettings\x18\x01 \x03(\v2#.triflow.ingestion.v1.RuntimeConfigR\bsettings\x12:\n" +
+	"\x19accepts_anonymous_senders\x18\x02 \x01(\bR\x17acceptsAnonymousSenders\x12:\n" +
 	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xe7\x01\n" +
 	"\rRuntimeConfig\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
