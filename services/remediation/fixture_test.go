@@ -2,12 +2,14 @@ package remediation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,6 +48,9 @@ type fixture struct {
 	dir  string
 	api  remediationv1.RemediationServiceServer
 	stop func()
+
+	// hasAnonymousSenders makes the guard authenticated_senders fail.
+	hasAnonymousSenders atomic.Bool
 }
 
 // withService calls test before the first poll of a new service.
@@ -77,6 +82,13 @@ func (f *fixture) start() {
 	s, err := New(f.cfg, Deps{
 		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Rand: rand.Uint32, Dir: f.dir,
 		Diagnosis: peers, Assembly: peers, Sampling: peers,
+		CheckSenders: func(context.Context) error {
+			if f.hasAnonymousSenders.Load() {
+				return errors.New("anyone can send")
+			}
+
+			return nil
+		},
 	})
 	require.NoError(f.t, err)
 	require.Len(f.t, s.actions, len(remediationv1.ActionKind_name)-1)

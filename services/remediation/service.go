@@ -51,6 +51,9 @@ type Deps struct {
 	Damage []string
 	// CountDamagedStores, if set, returns the number of damaged stores of the process.
 	CountDamagedStores func() int
+	// CheckSenders, if set, returns an error while strangers may be able to send telemetry. No plan then
+	// changes the monitored system.
+	CheckSenders func(context.Context) error
 	// Playbooks are matched after the user's playbooks and before the built-in ones.
 	Playbooks []playbook.File
 	// GatewayURL, if set, returns the default base URL of links in notifications.
@@ -111,6 +114,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	s.planner = planner.New(cfg.Planner, planner.Deps{
 		Now: deps.Now, Rand: deps.Rand, Store: s.store, Playbooks: s.playbooks.Set, Actions: s.actions,
 		AllowsNamespace: cfg.Kube.AllowsNamespace, Diagnosis: diagnosis, Graph: assemblyv1.NewAssemblyServiceClient(deps.Assembly),
+		CheckSenders: deps.CheckSenders,
 	})
 	s.watcher = watch.New(watch.Deps{
 		Log: deps.Log, Now: deps.Now, FailedPolls: failedPolls, Diagnosis: diagnosis,

@@ -43,6 +43,8 @@ type Input struct {
 	Recovered       bool
 	Stopped         bool
 	AllowsNamespace func(tenant, namespace string) bool
+	// SendersErr is set if the telemetry that caused the plan may come from a stranger.
+	SendersErr error
 }
 
 // Evaluate returns the result of each guard that applies to the plan. The results do not include the
@@ -59,6 +61,9 @@ func Evaluate(in Input) []*remediationv1.GuardResult {
 	}
 	add("stop_switch", in.checkStopSwitch(), "remediation is enabled")
 	add("fresh_evidence", in.CheckEvidence(), fmt.Sprintf("the incident had symptoms in the last %v", in.MaxEvidenceAge))
+	if in.SendersErr != nil && len(changes(in.Plan)) > 0 {
+		add("authenticated_senders", in.SendersErr, "")
+	}
 	if !IsFix(in.Plan) {
 		return results
 	}

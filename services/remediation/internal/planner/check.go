@@ -209,6 +209,14 @@ func (pl *Planner) evaluateGuards(ctx context.Context, p *remediationv1.Remediat
 
 	in := pl.guardInput(p, incident)
 	in.Recovered = recovered
+
+	if pl.deps.CheckSenders != nil {
+		ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
+		defer cancel()
+
+		in.SendersErr = pl.deps.CheckSenders(ctx)
+	}
+
 	p.Guards = guard.Evaluate(in)
 }
 

@@ -76,6 +76,8 @@ type Deps struct {
 	AllowsNamespace func(tenant, namespace string) bool
 	Diagnosis       Diagnosis
 	Graph           Graph
+	// CheckSenders, if set, returns the error of the guard authenticated_senders.
+	CheckSenders func(context.Context) error
 }
 
 // Planner is safe for concurrent use. The contexts of its methods carry the tenant.
