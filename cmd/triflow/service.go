@@ -79,7 +79,6 @@ type diagnosisCmd struct {
 type remediationCmd struct {
 	serviceFlags
 	Remediation remediation.Config `embed:""`
-	AuthFile    string             `name:"auth-file" help:"The auth file of the gateway and of ingestion. It is not read. Setting it states that they require authentication, so that actions are allowed on a non-loopback address." placeholder:"FILE"`
 }
 
 // gatewayCmd runs the gateway, which has no internal gRPC API.
@@ -138,9 +137,6 @@ func (c *diagnosisCmd) Run(ctx context.Context) error {
 
 // Run serves until ctx is canceled.
 func (c *remediationCmd) Run(ctx context.Context) error {
-	if err := c.Remediation.CheckExposure(map[string]string{"listen": c.Listen}); err != nil && c.AuthFile == "" {
-		return err
-	}
 	return c.serve(ctx, "remediation", func(p *process) (rpcService, error) {
 		if err := p.enableIngestionFanout(); err != nil {
 			return nil, err

@@ -183,12 +183,18 @@ func (p *process) diagnosis(cfg diagnosis.Config) (rpcService, error) {
 }
 
 func (p *process) remediation(cfg remediation.Config, playbooks ...playbook.File) (rpcService, error) {
+	// "triflow all" checks its own OTLP addresses before it starts.
+	var checkSenders func(context.Context) error
+	if p.service == "remediation" && !cfg.AllowUnauthenticated {
+		checkSenders = p.checkSenders
+	}
+
 	return p.addSingleton("remediation", remediation.APIs(), func(dir string, shared *table.Shared) (election.Service, error) {
 		s, err := remediation.New(cfg, remediation.Deps{
 			Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Shared: shared, Rand: rand.Uint32,
 			Diagnosis: p.conn("diagnosis"), Assembly: p.conn("assembly"), Sampling: p.conn("sampling"), Ingestion: p.conn("ingestion"),
 			Playbooks: playbooks, GatewayURL: func() string { return p.gatewayURL }, OnChange: p.feeds["remediation"].Publish,
-			Damage: p.data.DamagedControlState(), CountDamagedStores: p.data.CountDamagedStores,
+			Damage: p.data.DamagedControlState(), CountDamagedStores: p.data.CountDamagedStores, CheckSenders: checkSenders,
 		})
 		if err == nil {
 			p.data.RecordControlStores()

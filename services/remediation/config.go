@@ -25,7 +25,7 @@ const (
 // flags of notifications omit the name of the service.
 type Config struct {
 	Playbooks            string         `name:"remediation-playbooks" help:"YAML file or directory of playbooks that take precedence over the built-in ones. It is reloaded when it changes."`
-	AllowUnauthenticated bool           `name:"remediation-allow-unauthenticated" help:"Start with Kubernetes or webhook actions although anyone who can reach a non-loopback address can send telemetry that causes plans."`
+	AllowUnauthenticated bool           `name:"remediation-allow-unauthenticated" help:"Allow Kubernetes and webhook actions although anyone who can reach a non-loopback address can send telemetry that causes plans."`
 	Planner              planner.Config `embed:"" prefix:"remediation-"`
 	Kube                 kube.Config    `embed:"" prefix:"remediation-"`
 	Webhook              webhook.Config `embed:"" prefix:"remediation-"`

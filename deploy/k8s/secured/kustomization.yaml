@@ -5,5 +5,3 @@ kind: Component
 patches:
   - path: pod.yaml
     target: {name: ingestion|sampling|gateway, kind: StatefulSet|Deployment}
-  - path: remediation.yaml
-    target: {name: remediation, kind: StatefulSet}
