@@ -103,7 +103,7 @@ func TestActionsRequireAuthenticationOnPublicAddresses(t *testing.T) {
 		"all --ingestion-http localhost:4318 --gateway-listen [::1]:80":  started,
 		"all --ingestion-http :4318 --auth-file access.yaml":             started,
 		"all --ingestion-http :4318 --remediation-allow-unauthenticated": started,
-		"remediation --auth-file access.yaml": "unknown flag --auth-file",
+		"remediation --auth-file access.yaml":                            "unknown flag --auth-file",
 	} {
 		_, _, stderr := triflow(strings.Fields(line + actions)...)
 		require.Contains(t, stderr, want, line)

@@ -39,17 +39,17 @@ const rpcTimeout = 10 * time.Second
 // commonFlags is shared by all server commands.
 type commonFlags struct {
 	// Without its empty default, Kong would expand an empty value of Data to the working directory.
-	Data         string       `name:"data" type:"path" default:"" help:"Data directory, with one subdirectory per service. Defaults to $$STATE_DIRECTORY, $$XDG_STATE_HOME/triflow or ~/.local/state/triflow. With --demo, it defaults to a temporary directory." placeholder:"DIR"`
-	Redis        settings.URL `name:"redis" help:"Optional Redis server, or any node of a Redis Cluster (redis://host:port), for sharing cached decisions and tenant limits. It needs no persistence." placeholder:"URL"`
-	Memory       int64        `name:"memory-limit" type:"bytes" default:"0" help:"Process memory limit, at least 128MiB. Caches and buffers follow it. The Go runtime's limit is lower by 10% or 48MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
-	LogLevel     string       `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Minimum log level: debug, info, warn or error."`
-	LogFormat    string       `name:"log-format" default:"text" enum:"text,json" help:"Log format: text or json."`
-	Profiles     bool         `name:"profiles" help:"Serve pprof profiles at /debug/pprof/ on the admin port, only to clients of a loopback address such as kubectl port-forward."`
+	Data      string       `name:"data" type:"path" default:"" help:"Data directory, with one subdirectory per service. Defaults to $$STATE_DIRECTORY, $$XDG_STATE_HOME/triflow or ~/.local/state/triflow. With --demo, it defaults to a temporary directory." placeholder:"DIR"`
+	Redis     settings.URL `name:"redis" help:"Optional Redis server, or any node of a Redis Cluster (redis://host:port), for sharing cached decisions and tenant limits. It needs no persistence." placeholder:"URL"`
+	Memory    int64        `name:"memory-limit" type:"bytes" default:"0" help:"Process memory limit, at least 128MiB. Caches and buffers follow it. The Go runtime's limit is lower by 10% or 48MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
+	LogLevel  string       `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Minimum log level: debug, info, warn or error."`
+	LogFormat string       `name:"log-format" default:"text" enum:"text,json" help:"Log format: text or json."`
+	Profiles  bool         `name:"profiles" help:"Serve pprof profiles at /debug/pprof/ on the admin port, only to clients of a loopback address such as kubectl port-forward."`
 
 	InternalSecret settings.Secret `name:"internal-secret" help:"Secret of at least 32 random characters, equal on all services, from which they derive certificates for mTLS. Internal ports on an address other than loopback require it or the --internal-tls-* files." placeholder:"SECRET"`
-	InternalCA   string       `name:"internal-tls-ca-file" type:"path" help:"PEM CA bundle for mTLS between services, including Raft and attestation. Peer certificates must have the DNS name triflow. Reloaded on change." placeholder:"FILE"`
-	InternalCert string       `name:"internal-tls-cert-file" type:"path" help:"PEM certificate chain for mTLS between services." placeholder:"FILE"`
-	InternalKey  string       `name:"internal-tls-key-file" type:"path" help:"PEM private key for mTLS between services." placeholder:"FILE"`
+	InternalCA     string          `name:"internal-tls-ca-file" type:"path" help:"PEM CA bundle for mTLS between services, including Raft and attestation. Peer certificates must have the DNS name triflow. Reloaded on change." placeholder:"FILE"`
+	InternalCert   string          `name:"internal-tls-cert-file" type:"path" help:"PEM certificate chain for mTLS between services." placeholder:"FILE"`
+	InternalKey    string          `name:"internal-tls-key-file" type:"path" help:"PEM private key for mTLS between services." placeholder:"FILE"`
 
 	AllowedHosts []string `name:"allowed-hosts" placeholder:"HOST" help:"Host names, besides localhost, that unauthenticated HTTP requests to a loopback address may use, such as that of a reverse proxy or host.docker.internal. * allows all."`
 

@@ -58,7 +58,7 @@ func TestExposedGatewayRequiresTheGeneratedToken(t *testing.T) {
 
 	data, ports := t.TempDir(), freePorts(t, 2)
 	opamp, remoteSampling := ports[0], ports[1]
-	args := allOnFreePorts("--data", data, "--gateway-listen=0.0.0.0:0", "--ingestion-http=0.0.0.0:0", 
+	args := allOnFreePorts("--data", data, "--gateway-listen=0.0.0.0:0", "--ingestion-http=0.0.0.0:0",
 		"--sampling-opamp=0.0.0.0:"+opamp, "--sampling-remote-http=0.0.0.0:"+remoteSampling)
 	p := start(t, args...)
 	rest, path := p.match(`Home page +(http://127\.0\.0\.1:\d+)`)[0], p.match(`Token +(\S+)`)[0]

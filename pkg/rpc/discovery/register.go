@@ -63,9 +63,9 @@ func Register(ctx context.Context, client *api.Client, r Registration) (deregist
 	err = client.Agent().ServiceRegisterOpts(&api.AgentServiceRegistration{
 		ID: r.ID, Name: r.Name, Address: r.Address, Port: r.Port, Meta: r.Meta,
 		Check: &api.AgentServiceCheck{
-			CheckID: checkID(r.ID),
-			Name: "Readiness",
-			TTL: healthTTL.String(),
+			CheckID:                        checkID(r.ID),
+			Name:                           "Readiness",
+			TTL:                            healthTTL.String(),
 			DeregisterCriticalServiceAfter: "1m", // Consul's minimum
 		},
 	}, api.ServiceRegisterOpts{ReplaceExistingChecks: true}.WithContext(ctx))

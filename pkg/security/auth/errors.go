@@ -25,7 +25,7 @@ var (
 	errInvalidSession      = &Error{"session", codes.Unauthenticated, "session is no longer valid"}
 	errSessionExpired      = &Error{"session", codes.Unauthenticated, "session has expired"}
 	errSessionsUnavailable = &Error{"session", codes.Unavailable, "sessions cannot be checked until the sampling service is available"}
-	errTokenUnavailable = &Error{"state", codes.Unavailable, "the generated token cannot be checked until the sampling service is available"}
+	errTokenUnavailable    = &Error{"state", codes.Unavailable, "the generated token cannot be checked until the sampling service is available"}
 	errIssuerUnavailable   = &Error{"issuer", codes.Unavailable, "token issuer is unavailable"}
 )
 

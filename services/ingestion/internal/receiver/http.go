@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/ingestion/internal/buffer"
 )
 
