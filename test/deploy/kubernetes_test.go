@@ -192,6 +192,27 @@ func TestTLSAndTokensComeFromSecrets(t *testing.T) {
 	}
 }
 
+// A service refuses to start with neither the secret nor certificates, and with both.
+func TestServicesHaveOneInternalCredential(t *testing.T) {
+	secret := corev1.EnvVar{Name: "TRIFLOW_INTERNAL_SECRET", ValueFrom: &corev1.EnvVarSource{
+		SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: "triflow-internal"}, Key: "secret"},
+	}}
+
+	for name, pod := range buildWithComponent(t, "microservices", "watcher").pods {
+		if name == "watcher" {
+			require.NotContains(t, pod.Spec.Containers[0].Env, secret, "the watcher only sends telemetry")
+		} else {
+			require.Contains(t, pod.Spec.Containers[0].Env, secret, name)
+		}
+	}
+
+	for name, pod := range build(t, "../production").pods {
+		for _, v := range pod.Spec.Containers[0].Env {
+			require.NotEqual(t, secret.Name, v.Name, name)
+		}
+	}
+}
+
 func TestWatcherCanSendToSecuredServices(t *testing.T) {
 	pod := buildWithComponent(t, "../production", "watcher-secured").pods["watcher"].Spec
 

@@ -63,7 +63,7 @@ func TestTiltfileModes(t *testing.T) {
 	}{
 		"microservices": {"", append([]string{"consul"}, pods...)},
 		"all":           {"all", []string{"binary", "triflow", "shop", "web"}},
-		"kubernetes":    {"kubernetes", pods},
+		"kubernetes":    {"kubernetes", append([]string{"secret"}, pods...)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := run(t, tc.flag)

@@ -1,5 +1,5 @@
-# Enables mTLS between the services of base/microservices. Create the Secret triflow-internal-tls
-# first: see docs/how-to/authentication.md#kubernetes.
+# Replaces the shared secret of base/microservices with certificates of your own CA. Create the Secret
+# triflow-internal-tls first: see docs/how-to/authentication.md#kubernetes.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -8,6 +8,7 @@ spec:
       containers:
         - name: triflow
           env:
+            - {name: TRIFLOW_INTERNAL_SECRET, $patch: delete}
             - {name: TRIFLOW_INTERNAL_TLS_CA_FILE, value: /secrets/internal-tls/ca.crt}
             - {name: TRIFLOW_INTERNAL_TLS_CERT_FILE, value: /secrets/internal-tls/tls.crt}
             - {name: TRIFLOW_INTERNAL_TLS_KEY_FILE, value: /secrets/internal-tls/tls.key}

@@ -20,6 +20,9 @@ spec:
             - name: TRIFLOW_ADVERTISE # the address in Consul, and in the lease of an active replica
               valueFrom:
                 fieldRef: {fieldPath: status.podIP}
+            - name: TRIFLOW_INTERNAL_SECRET # see docs/how-to/deployment.md#kustomize
+              valueFrom:
+                secretKeyRef: {name: triflow-internal, key: secret}
           envFrom:
             - configMapRef: {name: triflow}
           # A pod with a full disk stays in service, because it still answers queries.

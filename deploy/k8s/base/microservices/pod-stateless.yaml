@@ -16,6 +16,10 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: triflow
+          env:
+            - name: TRIFLOW_INTERNAL_SECRET # see docs/how-to/deployment.md#kustomize
+              valueFrom:
+                secretKeyRef: {name: triflow-internal, key: secret}
           envFrom:
             - configMapRef: {name: triflow}
           startupProbe:

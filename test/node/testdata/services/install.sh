@@ -28,6 +28,7 @@ kubectl create secret generic triflow-access --from-file=access.yaml=/dev/stdin 
 	  - {name: send, role: send, sha256: "$(hash "$send_token")"}
 	  - {name: operate, role: operate, sha256: "$(hash "$operate_token")"}
 END
+openssl rand -hex 32 | kubectl create secret generic triflow-internal --from-file=secret=/dev/stdin
 kubectl create secret tls triflow-tls --cert="$tls_dir/tls.crt" --key="$tls_dir/tls.key"
 kubectl create secret generic triflow-watcher --from-literal=token="$send_token"
 kubectl create secret generic triflow-webhook --from-literal=TRIFLOW_NOTIFY_WEBHOOK="$webhook_url#min-severity=info" \
