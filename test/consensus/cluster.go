@@ -4,6 +4,7 @@ package consensus
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/security/certificate"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/test/harness/disk"
 )
@@ -31,6 +33,9 @@ type cluster struct {
 
 	home, binary, subnet string
 	groups               int
+
+	secret  string // of the voters and their clients
+	peerTLS *certificate.PeerTLS
 }
 
 // capabilities lists the fault types available on this machine.
@@ -54,6 +59,11 @@ func newCluster(home, binary string, number, size int, caps capabilities) (c *cl
 			err = errors.Join(err, c.close())
 		}
 	}()
+
+	c.secret = rand.Text() + rand.Text()
+	if c.peerTLS, err = certificate.DerivePeerTLS(c.secret); err != nil {
+		return c, err
+	}
 
 	c.home, c.binary, c.subnet = home, binary, fmt.Sprintf("127.99.%d", number)
 	port := raftPort
@@ -100,8 +110,9 @@ func (c *cluster) add(args ...string) (err error) {
 	v.args = append([]string{
 		"sampling", "--data", filepath.Join(dir, "data"), "--listen", address(c.subnet, i, rpcPort), "--admin", "127.0.0.1:0",
 		"--sampling-node", v.name, "--sampling-raft", address(c.subnet, i, raftPort), "--sampling-raft-groups", strconv.Itoa(c.groups),
+		"--internal-secret", c.secret,
 	}, args...)
-	if err := v.connect(address(c.subnet, i, rpcPort)); err != nil {
+	if err := v.connect(address(c.subnet, i, rpcPort), c.peerTLS); err != nil {
 		return err
 	}
 

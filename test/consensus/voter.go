@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/triflow/triflow/pkg/security/certificate"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/test/harness/disk"
 	"github.com/triflow/triflow/test/harness/netns"
@@ -40,11 +41,20 @@ type voter struct {
 }
 
 // connect dials from the voter's own namespace, so that the client can reach an isolated voter.
-func (v *voter) connect(rpc string) (err error) {
+func (v *voter) connect(rpc string, peerTLS *certificate.PeerTLS) (err error) {
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := v.host.Dial(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+
+		return peerTLS.Handshake(ctx, conn)
+	}
+
 	quick := backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.5, MaxDelay: 200 * time.Millisecond}
 	v.conn, err = grpc.NewClient("passthrough:///"+rpc, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: quick, MinConnectTimeout: time.Second}),
-		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return v.host.Dial(ctx, address) }),
+		grpc.WithContextDialer(dial),
 		grpc.WithDefaultCallOptions(grpc.WaitForReady(true)), grpc.WithDisableRetry())
 	v.SamplingServiceClient = samplingv1.NewSamplingServiceClient(v.conn)
 	v.DocumentServiceClient, v.LeaseServiceClient = samplingv1.NewDocumentServiceClient(v.conn), samplingv1.NewLeaseServiceClient(v.conn)

@@ -3,6 +3,7 @@
 package localcluster
 
 import (
+	"crypto/rand"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -24,7 +25,7 @@ type Options struct {
 	// Replicas is the number of instances of each service other than sampling, at most 10.
 	Replicas int
 	// Host returns the IP address for another process, and a command that runs its arguments on that
-	// host. If it is nil, all processes use 127.0.0.1.
+	// host. If it is nil, all processes use 127.0.0.1. Otherwise the services share a random secret.
 	Host func() (ip string, wrapper []string)
 	// DefaultPorts makes the first ingestion and gateway instances use the default public ports.
 	DefaultPorts bool
@@ -51,6 +52,11 @@ func New(o Options) (*Cluster, error) {
 
 	c := &Cluster{opts: o, ports: ports}
 	c.addStores()
+
+	if o.Host != nil {
+		c.common = append(c.common, "--internal-secret="+rand.Text()+rand.Text())
+	}
+
 	c.addVoters()
 
 	for i := range o.Replicas {
