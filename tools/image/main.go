@@ -142,7 +142,7 @@ func build(binary, version string, o options) (image v1.Image, arch string, err 
 			Entrypoint: []string{"/triflow"},
 			Cmd:        []string{"all", "--data", "/data"},
 			Env: []string{
-				// Listen on all interfaces. The gateway then requires a token.
+				// Listen on all interfaces. Clients then need a token, except to send to the default tenant.
 				"TRIFLOW_INGESTION_GRPC=0.0.0.0:4317", "TRIFLOW_INGESTION_HTTP=0.0.0.0:4318", "TRIFLOW_GATEWAY_LISTEN=0.0.0.0:8080",
 				// The default of --data for other commands. Unlike TRIFLOW_DATA, it overrides no configuration file.
 				"STATE_DIRECTORY=/data",
