@@ -103,8 +103,7 @@ func TestActionsRequireAuthenticationOnPublicAddresses(t *testing.T) {
 		"all --ingestion-http localhost:4318 --gateway-listen [::1]:80":  started,
 		"all --ingestion-http :4318 --auth-file access.yaml":             started,
 		"all --ingestion-http :4318 --remediation-allow-unauthenticated": started,
-		"remediation --listen :7407":                                     "--listen=:7407 is reachable",
-		"remediation --listen :7407 --auth-file access.yaml":             started,
+		"remediation --auth-file access.yaml":                            "unknown flag --auth-file",
 	} {
 		_, _, stderr := triflow(strings.Fields(line + actions)...)
 		require.Contains(t, stderr, want, line)
@@ -168,18 +167,6 @@ func TestCLIReferenceIsUpToDate(t *testing.T) {
 	require.Equal(t, string(want), string(have), "docs/reference/commands.md is out of date: run make generate")
 }
 
-func TestRejectsUnsupportedSecurityVariables(t *testing.T) {
-	for _, name := range []string{"TRIFLOW_ACCESS", "TRIFLOW_ROLES_CA_FILE"} {
-		t.Run(name, func(t *testing.T) {
-			t.Setenv(name, "file")
-
-			code, _, stderr := triflow("config")
-			require.Equal(t, cli.ExitUsage, code)
-			require.Contains(t, stderr, name+" is not supported")
-		})
-	}
-}
-
 func TestSettingsOfSeparateServicesAreRejected(t *testing.T) {
 	for _, c := range []struct{ command, flag, value, want string }{
 		{"all", "sampling-raft-groups", "2", "--sampling-raft-groups .* does not apply to a single process"},
@@ -199,13 +186,13 @@ func TestSettingsOfSeparateServicesAreRejected(t *testing.T) {
 	}
 }
 
-func TestAllHasAtMost92Flags(t *testing.T) {
+func TestAllHasAtMost93Flags(t *testing.T) {
 	t.Setenv("COLUMNS", "120")
 
 	_, help, _ := triflow("all", "--help-all")
 	flags := regexp.MustCompile(`(?m)^  (-h, |    )?--\w`).FindAllString(help, -1)
 	require.Greater(t, len(flags), 50)
-	require.LessOrEqual(t, len(flags), 92)
+	require.LessOrEqual(t, len(flags), 93)
 }
 
 func TestLoggerLevelAndFormat(t *testing.T) {

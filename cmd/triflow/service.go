@@ -79,7 +79,6 @@ type diagnosisCmd struct {
 type remediationCmd struct {
 	serviceFlags
 	Remediation remediation.Config `embed:""`
-	AuthFile    string             `name:"auth-file" help:"The auth file of the gateway and of ingestion. It is not read. Setting it states that they require authentication, so that actions are allowed on a non-loopback address." placeholder:"FILE"`
 }
 
 // gatewayCmd runs the gateway, which has no internal gRPC API.
@@ -138,9 +137,6 @@ func (c *diagnosisCmd) Run(ctx context.Context) error {
 
 // Run serves until ctx is canceled.
 func (c *remediationCmd) Run(ctx context.Context) error {
-	if err := c.Remediation.CheckExposure(map[string]string{"listen": c.Listen}); err != nil && c.AuthFile == "" {
-		return err
-	}
 	return c.serve(ctx, "remediation", func(p *process) (rpcService, error) {
 		if err := p.enableIngestionFanout(); err != nil {
 			return nil, err
@@ -285,9 +281,11 @@ func (f *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 
 		registration := discovery.Registration{
 			ID: consulName(service) + "@" + net.JoinHostPort(host, strconv.Itoa(port)), Name: consulName(service), Address: host, Port: port,
-			Meta: map[string]string{"version": buildVersion()}, TLS: p.internalTLS != nil,
+			Meta: map[string]string{"version": buildVersion()},
 		}
-		p.add(stageFrontend, "consul", func(ctx context.Context) error { return discovery.KeepRegistered(ctx, agent, registration, p.log) }, nil)
+		p.add(stageFrontend, "consul", func(ctx context.Context) error {
+			return discovery.KeepRegistered(ctx, agent, registration, p.ready, p.log)
+		}, nil)
 	}
 	return p.run(ctx, func(context.Context) {
 		p.log.Info("serving", "triflow.service", service, "server.address", listener.Addr().String())

@@ -43,9 +43,14 @@ func (p *process) sampling(cfg sampling.Config) (*sampling.Service, error) {
 		return nil, err
 	}
 
+	samplerAccess, err := p.authFor(cfg.RemoteGRPC, cfg.RemoteHTTP)
+	if err != nil {
+		return nil, err
+	}
+
 	s, err := sampling.New(cfg, sampling.Deps{
 		Log: p.logger("sampling"), Meter: p.meter("sampling"), Memory: p.memory.Budget, Now: now, Dir: dir, IsShortLived: p.memory.IsShortLived,
-		Access: p.auth, AgentAccess: agentAccess, Guard: p.guard, Peers: p.internalTLS, Listen: p.listen, Dial: p.dialAddress,
+		Access: samplerAccess, AgentAccess: agentAccess, Guard: p.guard, Peers: p.internalTLS, Listen: p.listen, Dial: p.dialAddress,
 	})
 	if err != nil {
 		return nil, err
@@ -178,12 +183,18 @@ func (p *process) diagnosis(cfg diagnosis.Config) (rpcService, error) {
 }
 
 func (p *process) remediation(cfg remediation.Config, playbooks ...playbook.File) (rpcService, error) {
+	// "triflow all" checks its own OTLP addresses before it starts.
+	var checkSenders func(context.Context) error
+	if p.service == "remediation" && !cfg.AllowUnauthenticated {
+		checkSenders = p.checkSenders
+	}
+
 	return p.addSingleton("remediation", remediation.APIs(), func(dir string, shared *table.Shared) (election.Service, error) {
 		s, err := remediation.New(cfg, remediation.Deps{
 			Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Shared: shared, Rand: rand.Uint32,
 			Diagnosis: p.conn("diagnosis"), Assembly: p.conn("assembly"), Sampling: p.conn("sampling"), Ingestion: p.conn("ingestion"),
 			Playbooks: playbooks, GatewayURL: func() string { return p.gatewayURL }, OnChange: p.feeds["remediation"].Publish,
-			Damage: p.data.DamagedControlState(), CountDamagedStores: p.data.CountDamagedStores,
+			Damage: p.data.DamagedControlState(), CountDamagedStores: p.data.CountDamagedStores, CheckSenders: checkSenders,
 		})
 		if err == nil {
 			p.data.RecordControlStores()
@@ -201,9 +212,14 @@ func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingest
 		return nil, err
 	}
 
+	access, err := p.authFor(cfg.GRPC, cfg.HTTP)
+	if err != nil {
+		return nil, err
+	}
+
 	s, err := ingestion.New(cfg, ingestion.Deps{
 		Log: p.logger("ingestion"), Meter: p.meter("ingestion"), Memory: p.memory.Budget, Now: now, Rand: rand.Float64, Dir: dir, DiskErr: p.volume.Err,
-		LookupEnv: os.LookupEnv, Auth: p.auth, Guard: p.guard, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
+		LookupEnv: os.LookupEnv, Auth: access, Guard: p.guard, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
 		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
 		Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
 		Sampling: samplingv1.NewAgentServiceClient(p.conn("sampling")), Redis: p.redis, Listen: p.listen, LocalListener: p.demoListener,
