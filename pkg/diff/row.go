@@ -2,6 +2,7 @@ package diff
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/triflow/triflow/internal/phrase"
@@ -160,8 +161,13 @@ func (r Row) withTimes(g *group) Row {
 // row returns the row of a metric of an entity.
 func (s shift) row(e *identity.Entity) Row {
 	r := Row{
-		Entity: replicaName(e, s.Replica), Signal: s.signal(), Detail: strings.ReplaceAll(s.state, "_", " "), Quote: s.Name,
+		Entity: replicaName(e, s.Replica), Signal: s.signal(), Quote: s.Name,
 		Before: s.format(s.usual), Now: s.format(s.level), plot: plot{metric: s.Metric},
+	}
+
+	// The figures are values of the metric, which may fall when the state begins.
+	if s.state != "" {
+		r.Detail = "now in the state " + strconv.Quote(strings.ReplaceAll(s.state, "_", " "))
 	}
 
 	switch class := s.Meaning.Class; {
@@ -178,7 +184,7 @@ func (s shift) row(e *identity.Entity) Row {
 func (s shift) signal() string {
 	switch class := s.Meaning.Class; {
 	case s.state != "":
-		return "Status"
+		return "Value of " + summary.Shorten(s.Name, maxNameBytes)
 	case s.Meaning.Locks:
 		return "Locks"
 	case s.Meaning.InProgress:

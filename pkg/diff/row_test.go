@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/summary"
 )
 
@@ -45,6 +46,16 @@ func TestRowOfTheFirstFact(t *testing.T) {
 			name:   "jobs stop",
 			change: func(s *shop) { s.job.perMinute = 0 },
 			want:   Row{Entity: "worker", Signal: "Requests", Before: "60/min", Now: "0/min"},
+		},
+		{
+			name: "a scrape fails",
+			change: func(s *shop) {
+				s.Metrics = []Metric{{
+					Service: "worker", Name: "up", Meaning: semantics.Default().Resolve(semantics.Series{Name: "up"}),
+					Times: []int64{periodStart - minute, periodStart, periodEnd}, Values: []float64{1, 1, 0},
+				}}
+			},
+			want: Row{Entity: "worker", Signal: "Value of up", Detail: `now in the state "failed scrapes"`, Quote: "up", Before: "1", Now: "0", Tone: ToneFailed},
 		},
 		{
 			name:   "an error is logged",
