@@ -70,12 +70,13 @@ func (c Services) Run(ctx context.Context, out io.Writer) error {
 		byID[s.GetServiceId()] = s
 	}
 
+	unlisted := &diagnosisv1.ServiceState{State: diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN, Reason: "No recent telemetry of it has been analyzed."}
+
 	t := cli.Table{append(redHeader("SERVICE", "KIND"), "CURRENT STATE", "REASON")}
 	for _, s := range resp.Msg.GetServices() {
-		state := byID[s.GetId()]
-		health := cmp.Or(state.GetState(), diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN)
+		state := cmp.Or(byID[s.GetId()], unlisted)
 		cells := redCells(s.GetRed(), s.GetId(), incidentreport.EnumWord(s.GetKind()))
-		t.Row(append(cells, incidentreport.EnumWord(health), state.GetReason())...)
+		t.Row(append(cells, incidentreport.EnumWord(state.GetState()), state.GetReason())...)
 	}
 	return c.Write(out, resp.Msg, t.Format(""))
 }

@@ -23,8 +23,17 @@ const identityPeriod = 15 * time.Minute
 // identityTable is an identity table as its readers need it.
 type identityTable struct {
 	identities []*diagnosisv1.Identity
-	// firstWindows is the result of Reader.FirstWindows.
-	firstWindows map[string]int64
+	// sightings is the result of Reader.Sightings.
+	sightings map[string]Sighting
+}
+
+// Sighting says how an entity appears in the telemetry.
+type Sighting struct {
+	// FirstWindow is the end of the entity's first window in the period of the table, in Unix milliseconds. It is 0 for an entity
+	// that only links name.
+	FirstWindow int64
+	// PeerIDs has the other IDs that client spans, and therefore the service graph, give the entity. Entities can share one.
+	PeerIDs []string
 }
 
 // Identities returns the identity table at a time, or at the latest telemetry if that time is zero. The latest table of a
@@ -40,11 +49,10 @@ func (r *Reader) Identities(ctx context.Context, end time.Time) ([]*diagnosisv1.
 	return table.identities, err
 }
 
-// FirstWindows maps the ID of each entity of the latest table to the end of its first window in the period of that table, in Unix
-// milliseconds. The value is 0 for an entity that only links name. The caller must not modify the result.
-func (r *Reader) FirstWindows(ctx context.Context) (map[string]int64, error) {
+// Sightings returns the entities of the latest table, by ID. The caller must not modify the result.
+func (r *Reader) Sightings(ctx context.Context) (map[string]Sighting, error) {
 	table, err := r.latestTable(ctx)
-	return table.firstWindows, err
+	return table.sightings, err
 }
 
 func (r *Reader) latestTable(ctx context.Context) (identityTable, error) {
@@ -63,12 +71,12 @@ func (r *Reader) readIdentities(ctx context.Context, end time.Time) (out identit
 			return err
 		}
 
-		firstWindows := in.firstWindows(table)
-		out.firstWindows = map[string]int64{}
+		sightings := in.sightings(table)
+		out.sightings = map[string]Sighting{}
 
 		for _, e := range table.Entities() {
 			out.identities = append(out.identities, identityToProto(e))
-			out.firstWindows[e.ID()] = firstWindows[e]
+			out.sightings[e.ID()] = sightings[e]
 		}
 		return nil
 	})
@@ -78,24 +86,42 @@ func (r *Reader) readIdentities(ctx context.Context, end time.Time) (out identit
 	return out, err
 }
 
-// firstWindows returns the first window in which each entity has sent telemetry or has been called.
-func (in *reading) firstWindows(table *identity.Table) map[*identity.Entity]int64 {
-	first := map[*identity.Entity]int64{}
+// sightings returns the entities that have sent telemetry or have been called.
+func (in *reading) sightings(table *identity.Table) map[*identity.Entity]Sighting {
+	all := map[*identity.Entity]Sighting{}
 
-	observe := func(e *identity.Entity, window int64) { first[e] = min(cmp.Or(first[e], window), window) }
+	observe := func(e *identity.Entity, window int64, peerID string) {
+		if e == nil {
+			return
+		}
+
+		s := all[e]
+		s.FirstWindow = min(cmp.Or(s.FirstWindow, window), window)
+
+		if peerID != "" && peerID != e.ID() && !slices.Contains(s.PeerIDs, peerID) {
+			s.PeerIDs = append(s.PeerIDs, peerID)
+		}
+
+		all[e] = s
+	}
 
 	for _, s := range in.Senders {
 		if len(s.Windows) > 0 {
-			observe(table.Sender(s.Service.ID(), s.Replica()), s.Windows[0])
+			observe(table.Sender(s.Service.ID(), s.Replica()), s.Windows[0], "")
 		}
 	}
 
 	for _, r := range in.Rows {
-		observe(table.Sender(r.Service, r.Replica), r.First)
-		observe(table.Callee(&r.Key), r.First)
+		observe(table.Sender(r.Service, r.Replica), r.First, "")
+
+		if r.Callee.Service == "" {
+			observe(table.Callee(&r.Key), r.First, r.Peer.ID)
+		} else {
+			observe(table.Callee(&r.Key), r.First, "")
+		}
 	}
 
-	return first
+	return all
 }
 
 func (in *reading) readTable(ctx context.Context, end time.Time) (*identity.Table, error) {

@@ -26,6 +26,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/explain"
+	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -217,9 +218,14 @@ func (f *fakeStores) ForIncident(ctx context.Context, _, _ *diagnosisv1.Incident
 	return &diagnosisv1.Difference{}
 }
 
-func (*fakeStores) FirstWindows(context.Context) (map[string]int64, error) {
+func (*fakeStores) Sightings(context.Context) (map[string]facts.Sighting, error) {
 	first := epoch.Add(5 * time.Second).UnixMilli()
-	return map[string]int64{"web": first, "payment": first, "search": first}, nil
+
+	return map[string]facts.Sighting{
+		"web":     {FirstWindow: first},
+		"payment": {FirstWindow: first, PeerIDs: []string{"sqlite"}},
+		"search":  {FirstWindow: first, PeerIDs: []string{"sqlite", "solr", "web"}},
+	}, nil
 }
 
 func (*fakeStores) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error) {

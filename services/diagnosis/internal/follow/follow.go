@@ -21,6 +21,7 @@ import (
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/explain"
+	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -41,7 +42,7 @@ type Explainer interface {
 // FactReader is implemented by facts.Reader.
 type FactReader interface {
 	ForIncident(ctx context.Context, stored, next *diagnosisv1.Incident, routes []string, until time.Time) *diagnosisv1.Difference
-	FirstWindows(context.Context) (map[string]int64, error)
+	Sightings(context.Context) (map[string]facts.Sighting, error)
 }
 
 // Deps holds the dependencies of a Follower.

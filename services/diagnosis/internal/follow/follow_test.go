@@ -421,7 +421,8 @@ func TestServiceStatesFollowOpenIncidents(t *testing.T) {
 		got[s.GetService()] = s.GetState()
 	}
 
-	require.Equal(t, map[string]diagnosisv1.HealthState{"payment": failing, "web": failing, "search": healthy}, got)
+	// A peer ID has the worst state of the entities for which it stands.
+	require.Equal(t, map[string]diagnosisv1.HealthState{"payment": failing, "web": failing, "search": healthy, "sqlite": failing, "solr": healthy}, got)
 }
 
 func TestBackfillLeavesTheLiveIncidentOpen(t *testing.T) {

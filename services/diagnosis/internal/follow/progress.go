@@ -38,7 +38,7 @@ type tenantState struct {
 	// changes has the event times of the reported changes that no explanation has seen.
 	changes []evidence.Time
 	// services caches the result of Follower.services from the time listed.
-	services map[string]bool
+	services map[string]knownService
 	listed   time.Time
 }
 

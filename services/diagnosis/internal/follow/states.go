@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
@@ -34,10 +36,16 @@ const (
 	unknown  = diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN
 )
 
+// knownService is an entity in the latest telemetry.
+type knownService struct {
+	hasBaseline bool
+	peerIDs     []string
+}
+
 // ServiceStates returns the states of the services of the context's tenant, ordered by name and ID. open has its open
 // incidents, latest first. It fails only if telemetry is unavailable and no services are known.
 func (f *Follower) ServiceStates(ctx context.Context, open []*diagnosisv1.IncidentRecord) (states []*diagnosisv1.ServiceState, err error) {
-	hasBaseline, err := f.services(ctx)
+	known, err := f.services(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +55,7 @@ func (f *Follower) ServiceStates(ctx context.Context, open []*diagnosisv1.Incide
 		return nil, err
 	}
 
-	ids := slices.Collect(maps.Keys(hasBaseline))
+	ids := slices.Collect(maps.Keys(known))
 	for _, record := range open {
 		ids = append(ids, record.GetIncident().GetServiceIds()...)
 	}
@@ -56,7 +64,7 @@ func (f *Follower) ServiceStates(ctx context.Context, open []*diagnosisv1.Incide
 
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		ownDoubt := doubt
-		if !hasBaseline[id] {
+		if !known[id].hasBaseline {
 			ownDoubt = cmp.Or(doubt, "There is too little telemetry to compare with a baseline.")
 		}
 
@@ -68,14 +76,42 @@ func (f *Follower) ServiceStates(ctx context.Context, open []*diagnosisv1.Incide
 		states = append(states, s)
 	}
 
+	states = append(states, peerStates(states, known)...)
 	slices.SortStableFunc(states, func(a, b *diagnosisv1.ServiceState) int { return cmp.Compare(a.GetService(), b.GetService()) })
 
 	return states, nil
 }
 
-// services returns the entities in the latest telemetry of the context's tenant, and whether each has a baseline. The caller must
-// not modify the result.
-func (f *Follower) services(ctx context.Context) (map[string]bool, error) {
+// peerStates returns a state for each ID that only the service graph has, such as sqlite for the databases of several services. It is
+// the worst state of the entities for which the ID stands.
+func peerStates(states []*diagnosisv1.ServiceState, known map[string]knownService) (peers []*diagnosisv1.ServiceState) {
+	bestFirst := []diagnosisv1.HealthState{healthy, unknown, degraded, failing}
+	worst := map[string]*diagnosisv1.ServiceState{}
+
+	for _, s := range states {
+		for _, id := range known[s.GetServiceId()].peerIDs {
+			if slices.Index(bestFirst, s.GetState()) > slices.Index(bestFirst, worst[id].GetState()) || worst[id] == nil {
+				worst[id] = s
+			}
+		}
+	}
+
+	for _, s := range states {
+		delete(worst, s.GetServiceId())
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(worst)) {
+		peer := proto.CloneOf(worst[id])
+		peer.Service = entity.ServiceName(id)
+		peer.ServiceId = id
+		peers = append(peers, peer)
+	}
+
+	return peers
+}
+
+// services returns the entities in the latest telemetry of the context's tenant, by ID. The caller must not modify the result.
+func (f *Follower) services(ctx context.Context) (map[string]knownService, error) {
 	f.mu.Lock()
 	state, pollErr := f.tenants[tenant.FromContext(ctx)], f.pollErr
 
@@ -91,7 +127,7 @@ func (f *Follower) services(ctx context.Context) (map[string]bool, error) {
 		return known, nil
 	}
 
-	firstWindows, err := f.deps.Facts.FirstWindows(ctx)
+	sightings, err := f.deps.Facts.Sightings(ctx)
 	if err != nil && len(known) > 0 {
 		return known, nil
 	}
@@ -99,21 +135,22 @@ func (f *Follower) services(ctx context.Context) (map[string]bool, error) {
 		return nil, err
 	}
 
-	hasBaseline := map[string]bool{}
+	services := map[string]knownService{}
 
-	for id, first := range firstWindows {
+	for id, s := range sightings {
 		if id == entity.Identified(id) {
-			hasBaseline[id] = known[id] || first <= judged-baselineTime.Milliseconds()
+			hasBaseline := known[id].hasBaseline || s.FirstWindow <= judged-baselineTime.Milliseconds()
+			services[id] = knownService{hasBaseline: hasBaseline, peerIDs: s.PeerIDs}
 		}
 	}
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	state.services = hasBaseline
+	state.services = services
 	state.listed = f.deps.Now()
 
-	return hasBaseline, nil
+	return services, nil
 }
 
 // reasonToDoubt says why a fault of a tenant could go undetected, or returns "".
