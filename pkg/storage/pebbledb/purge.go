@@ -15,6 +15,11 @@ import (
 // Open must have opened in dir. It may rewrite all tables. Pebble deletes the old ones in the background,
 // and keeps the values that an open snapshot can read. Other reads and writes may continue.
 func Purge(ctx context.Context, fs vfs.FS, dir string, db *pebble.DB) error {
+	return PurgeRanges(ctx, fs, dir, db, []pebble.KeyRange{{Start: []byte{0}, End: []byte{0xff}}})
+}
+
+// PurgeRanges is like Purge, but rewrites only the tables that have keys in the ranges.
+func PurgeRanges(ctx context.Context, fs vfs.FS, dir string, db *pebble.DB, ranges []pebble.KeyRange) error {
 	// Pebble reuses WAL files without clearing them. The first flush may continue in such a file.
 	for range 2 {
 		if err := deleteWALs(fs, dir, db); err != nil {
@@ -22,9 +27,12 @@ func Purge(ctx context.Context, fs vfs.FS, dir string, db *pebble.DB) error {
 		}
 	}
 
-	if err := db.Compact(ctx, []byte{0}, []byte{0xff}, false); err != nil {
-		return fmt.Errorf("compact %s: %w", dir, err)
+	for _, keys := range ranges {
+		if err := db.Compact(ctx, keys.Start, keys.End, false); err != nil {
+			return fmt.Errorf("compact %s: %w", dir, err)
+		}
 	}
+
 	return nil
 }
 

@@ -170,6 +170,14 @@ func (r *remote) read(visit func(key, value string) error) error {
 	return r.wrap("read", err)
 }
 
+// merge rewrites the epoch with only the latest version of each row.
+func (r *remote) merge(parent context.Context) error {
+	ctx, cancel := r.context(parent, copyTimeout)
+	defer cancel()
+
+	return r.wrap("merge", r.DB.Exec(ctx, "OPTIMIZE TABLE "+r.DB.Local(r.name)+" PARTITION ? FINAL", r.epoch))
+}
+
 // dropOldEpochs deletes the rows of earlier processes. After a failure, the next process does.
 func (r *remote) dropOldEpochs(parent context.Context) {
 	ctx, cancel := r.context(parent, copyTimeout)

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,6 +28,7 @@ type store interface {
 	get(key []byte) ([]byte, error)
 	// scan visits the keys in [lower, upper) in descending order until visit returns false.
 	scan(lower, upper []byte, visit func(key, value []byte) (bool, error)) error
+	purge(ctx context.Context) error
 	close() error
 }
 
@@ -37,7 +39,8 @@ type change struct {
 
 // pebbleStore implements store. If the table is shared, db is a copy of the rows in ClickHouse.
 type pebbleStore struct {
-	db *pebble.DB
+	db  *pebble.DB
+	dir string
 	// remote and stopWorkers are nil unless the table is shared.
 	remote      *remote
 	stopWorkers func()
@@ -65,7 +68,7 @@ func openLocal(dir string, r *remote) (*pebbleStore, error) {
 		return nil, errors.Join(err, db.Close())
 	}
 
-	s := &pebbleStore{db: db, remote: r, rows: map[string]int{}}
+	s := &pebbleStore{db: db, dir: dir, remote: r, rows: map[string]int{}}
 	err = s.scan([]byte{prefixRow}, []byte{prefixRow + 1}, func(key, _ []byte) (bool, error) {
 		r := codec.Reader{Buf: key[1:]}
 		s.rows[string(r.Bytes())]++
@@ -154,6 +157,21 @@ func (s *pebbleStore) get(key []byte) ([]byte, error) {
 	}
 	defer closer.Close()
 	return slices.Clone(value), nil
+}
+
+func (s *pebbleStore) purge(ctx context.Context) error {
+	s.closeMu.RLock()
+	defer s.closeMu.RUnlock()
+
+	if s.closed {
+		return ErrClosed
+	}
+
+	if err := pebbledb.Purge(ctx, vfs.Default, s.dir, s.db); err != nil || s.remote == nil {
+		return err
+	}
+
+	return s.remote.merge(ctx)
 }
 
 func (s *pebbleStore) close() error {

@@ -8,6 +8,7 @@ package table
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 
@@ -61,6 +62,10 @@ func (t *Table[T]) Commit(tenant string, rows map[string]T, checkpoint []byte) e
 
 // Clear atomically deletes the rows of a tenant, but not its checkpoint.
 func (t *Table[T]) Clear(tenant string) error { return t.store.commit(tenant, nil, nil, 0) }
+
+// Purge removes the deleted and replaced rows and checkpoints of all tenants from disk. Pebble and
+// ClickHouse delete the rewritten files in the background. Reads and commits may continue.
+func (t *Table[T]) Purge(ctx context.Context) error { return t.store.purge(ctx) }
 
 // Checkpoint returns the tenant's last committed checkpoint, or nil if there is none.
 func (t *Table[T]) Checkpoint(tenant string) ([]byte, error) {
