@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -30,6 +31,8 @@ var identifier = regexp.MustCompile(`^[\w-]+$`)
 type DB struct {
 	driver.Conn
 	database, cluster string
+	// quorumSlot is a semaphore that serializes InsertConsistent on a cluster.
+	quorumSlot chan struct{}
 }
 
 // Open returns a pool that connects on first use, or nil if cfg.URL is empty. Errors do not contain
@@ -53,7 +56,7 @@ func Open(cfg Config) (*DB, error) {
 	// Filters parse doubles from their text, and must get the same number as Go.
 	options.Settings["precise_float_parsing"] = 1
 	if cfg.Cluster != "" {
-		options.Settings["distributed_foreground_insert"] = 1
+		maps.Copy(options.Settings, clusterSettings())
 	}
 
 	conn, err := clickhouse.Open(options)
@@ -62,7 +65,7 @@ func Open(cfg Config) (*DB, error) {
 	}
 
 	database := cmp.Or(options.Auth.Database, "default")
-	return &DB{Conn: conn, database: database, cluster: cfg.Cluster}, nil
+	return &DB{Conn: conn, database: database, cluster: cfg.Cluster, quorumSlot: make(chan struct{}, 1)}, nil
 }
 
 // ParseURL returns the driver options of a DSN. Errors do not contain its password.

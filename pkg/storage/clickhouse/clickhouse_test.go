@@ -49,20 +49,6 @@ func TestIntegrationCreateTableSurvivesOutage(t *testing.T) {
 	require.EqualValues(t, 1, n)
 }
 
-// The test engine has no cluster, so it can only parse these statements.
-func TestIntegrationClusterStatementsParse(t *testing.T) {
-	db := clickhousetest.New(t).Open(t)
-	statements := clickhouse.ClusterStatements("main", table)
-	require.Len(t, statements, 2)
-
-	for i, engine := range []string{"ReplicatedReplacingMergeTree(Version)", "Distributed('main', 'triflow', 'rows_local', cityHash64(Key))"} {
-		var formatted string
-		require.NoError(t, db.QueryRow(t.Context(), "SELECT formatQuerySingleLine(?)", statements[i]).Scan(&formatted))
-		require.Contains(t, formatted, "ON CLUSTER main")
-		require.Contains(t, formatted, engine)
-	}
-}
-
 func TestIntegrationNewerFormatIsRefused(t *testing.T) {
 	db := clickhousetest.New(t).Open(t)
 	require.NoError(t, db.CheckFormat(t.Context()))

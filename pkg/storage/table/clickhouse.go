@@ -18,6 +18,11 @@ const (
 	keyClaimed, keyComplete = "#claimed", "#complete"
 )
 
+// copyStatement copies the latest rows of an epoch. A stored epoch may span shards, and FINAL only works
+// within a shard.
+const copyStatement = `INSERT INTO %[1]s SELECT ?, key, 0, false, argMax(value, sequence) FROM %[1]s WHERE epoch = ?
+	GROUP BY epoch, key HAVING NOT argMax(deleted, sequence) SETTINGS optimize_aggregation_in_order = 1`
+
 // remote is one epoch of a table in ClickHouse.
 //
 // Each process that opens the table claims a higher epoch, copies the rows of the last complete one,
@@ -57,14 +62,18 @@ func (r *remote) open() error {
 		return err
 	}
 
-	r.epoch = latest + 1 + uint64(rand.Uint32()) // concurrent claims must differ
+	// Concurrent claims must differ. An existing table may have the epoch as its sharding key.
+	if r.epoch, err = r.DB.FirstShardKey(ctx, latest+1+uint64(rand.Uint32())); err != nil {
+		return r.wrap("claim", err)
+	}
+
 	if err := r.commit(map[string]change{keyClaimed: {deleted: true}}); err != nil {
 		return err
 	}
 	var source uint64
 	err = r.DB.QueryRow(ctx, "SELECT max(epoch) FROM "+r.name+" WHERE key = ? AND epoch < ?", keyComplete, r.epoch).Scan(&source)
 	if err == nil && source > 0 {
-		err = r.DB.Exec(ctx, fmt.Sprintf("INSERT INTO %[1]s SELECT ?, key, 0, false, value FROM %[1]s FINAL WHERE epoch = ? AND NOT deleted", r.name), r.epoch, source)
+		err = r.DB.Exec(ctx, fmt.Sprintf(copyStatement, r.name), r.epoch, source)
 	}
 	if err != nil {
 		return r.wrap("copy", err)
@@ -72,7 +81,7 @@ func (r *remote) open() error {
 	return r.commit(map[string]change{keyComplete: {deleted: true}})
 }
 
-// create avoids DDL if the table exists, because on a cluster DDL waits for every server.
+// create does not mark the format if the table exists, because on a cluster DDL waits for every server.
 func (r *remote) create() error {
 	ctx, cancel := r.context(context.Background(), statementTimeout)
 	defer cancel()
@@ -91,8 +100,8 @@ func (r *remote) create() error {
 		Columns: "epoch UInt64, key String, sequence UInt64, deleted Bool, value String CODEC(ZSTD(1))",
 		Engine:  "ReplacingMergeTree", EngineArguments: "sequence",
 		Clauses: "PARTITION BY epoch ORDER BY (epoch, key) SETTINGS fsync_after_insert = 1, fsync_part_directory = 1",
-		// An insert is atomic only within one partition of one shard.
-		ShardKey: "epoch",
+		// All rows go to the first shard, because inserts are atomic and reads consistent only within a shard.
+		ShardKey: "epoch % 1",
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ClickHouse/clickhouse-go/v2"
 	"github.com/cespare/xxhash/v2"
 )
 
@@ -41,8 +40,8 @@ func (s *Store) Acquire(ctx context.Context, serviceIDs, senders []string) (owne
 func (s *Store) insertNext(ctx context.Context, owner string, now time.Time, rows []stateRow) error {
 	next := s.sequences[owner] + 1
 	token := fmt.Sprintf("%q/%q/%d", s.tenant, owner, next)
-	ctx = clickhouse.Context(ctx, clickhouse.WithSettings(clickhouse.Settings{"insert_deduplication_token": token}))
-	return s.insertState(ctx, now, append(rows, stateRow{kind: kindSequence, name: owner, version: next}))
+
+	return s.insertState(ctx, now, append(rows, stateRow{kind: kindSequence, name: owner, version: next}), token)
 }
 
 // loadOwners replaces the owners and sequence numbers with those in rows.

@@ -48,7 +48,7 @@ func (p *Provider) Retention() time.Duration { return time.Duration(p.retention.
 
 // Has implements logstore.SharedProvider.
 func (p *Provider) Has(ctx context.Context, tenant string) (bool, error) {
-	n, err := p.count(ctx, "SELECT count() FROM (SELECT 1 FROM "+stateTable+" WHERE Tenant = ? LIMIT 1)", tenant)
+	n, err := p.count(p.db.Consistent(ctx), "SELECT count() FROM (SELECT 1 FROM "+stateTable+" WHERE Tenant = ? LIMIT 1)", tenant)
 	return n > 0, err
 }
 
@@ -57,7 +57,7 @@ func (p *Provider) Epochs(ctx context.Context) (map[string]uint64, error) {
 	var tenant string
 	var epoch uint64
 	epochs := map[string]uint64{}
-	err := p.query(ctx, "SELECT Tenant, max(Version) FROM "+stateTable+" WHERE Kind = ? GROUP BY Tenant", []any{kindEpoch}, []any{&tenant, &epoch}, func() error {
+	err := p.query(p.db.Consistent(ctx), "SELECT Tenant, max(Version) FROM "+stateTable+" WHERE Kind = ? GROUP BY Tenant", []any{kindEpoch}, []any{&tenant, &epoch}, func() error {
 		epochs[tenant] = epoch
 		return nil
 	})

@@ -116,10 +116,10 @@ func (p *Provider) CreateTables(ctx context.Context, defaultRetention time.Durat
 
 	p.retention.Store(int64(retention))
 
-	// The table has one partition, which makes an insert atomic. Forced merges remove the earlier
+	// The table has one partition on the first shard, which makes an insert atomic. Forced merges remove the earlier
 	// versions of a deleted template long before its tombstone expires.
 	err = p.db.CreateTable(ctx, clickhouse.Table{
-		Name: stateTable, Engine: "ReplacingMergeTree", EngineArguments: "Version", ShardKey: "cityHash64(Tenant)",
+		Name: stateTable, Engine: "ReplacingMergeTree", EngineArguments: "Version", ShardKey: "cityHash64(Tenant) % 1",
 		Columns: newStateColumns().Definition() + ", InsertTime DateTime DEFAULT now()",
 		Clauses: `ORDER BY (Tenant, Kind, Name, TemplateId) TTL InsertTime + toIntervalDay(7) WHERE Kind = 'template' AND Value = ''
 			SETTINGS min_age_to_force_merge_seconds = 3600,

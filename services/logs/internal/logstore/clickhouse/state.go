@@ -77,12 +77,13 @@ func stateRows(c, local *logstore.Commit, replica string, version uint64) (rows 
 	return rows, err
 }
 
-func (s *Store) insertState(ctx context.Context, now time.Time, rows []stateRow) error {
+// insertState has no effect if an insert with the same token has been stored. token may be empty.
+func (s *Store) insertState(ctx context.Context, now time.Time, rows []stateRow, token string) error {
 	columns := newStateColumns()
 	for _, r := range rows {
 		columns.Append(s.tenant, r.kind, r.name, r.template, s.checkpoint.Epoch, r.version, s.provider.ID(), now.UnixNano(), r.value)
 	}
-	return unavailable("store state", s.provider.db.Insert(ctx, stateTable, columns))
+	return unavailable("store state", s.provider.db.InsertConsistent(ctx, stateTable, columns, token))
 }
 
 // readState returns the small rows of the tenant, the templates and histories of the given services
@@ -100,7 +101,7 @@ func (s *Store) readState(ctx context.Context, services []string, withLocal bool
 		where, args = where+" OR Kind IN (?, ?) AND Name IN (?)", append(args, kindHistory, kindTemplate, services)
 	}
 	var r stateRow
-	err = s.provider.query(ctx, "SELECT Kind, Name, Epoch, Version, Replica, Value FROM "+stateTable+" FINAL WHERE Tenant = ? AND ("+where+")",
+	err = s.provider.query(s.provider.db.Consistent(ctx), "SELECT Kind, Name, Epoch, Version, Replica, Value FROM "+stateTable+" FINAL WHERE Tenant = ? AND ("+where+")",
 		args, []any{&r.kind, &r.name, &r.epoch, &r.version, &r.replica, &r.value}, func() error {
 			if r.kind != kindPosition {
 				s.version = max(s.version, r.version)

@@ -107,7 +107,7 @@ func (s *Store) commitState(ctx context.Context, now time.Time, rows []stateRow,
 		return err
 	}
 
-	stored, err := s.provider.count(ctx, "SELECT count() FROM "+stateTable+" WHERE Tenant = ? AND Kind = ? AND Name = ? AND Version = ?",
+	stored, err := s.provider.count(s.provider.db.Consistent(ctx), "SELECT count() FROM "+stateTable+" WHERE Tenant = ? AND Kind = ? AND Name = ? AND Version = ?",
 		s.tenant, kindLedger, self, version)
 	if err != nil {
 		return err
@@ -143,7 +143,7 @@ func (s *Store) Clear(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := s.insertState(ctx, time.Unix(0, 0), []stateRow{{kind: kindEpoch, version: epoch}}); err != nil {
+	if err := s.insertState(ctx, time.Unix(0, 0), []stateRow{{kind: kindEpoch, version: epoch}}, ""); err != nil {
 		return 0, err
 	}
 	const wait = " SETTINGS mutations_sync = 2"
