@@ -1,6 +1,7 @@
 // Package spanview presents the stored span series under the metric names of the Collector's
 // spanmetrics and servicegraph connectors and of Tempo. The views are computed at query time, so
-// they use no storage and always agree with the service statistics.
+// they use no storage and always agree with the service statistics. If a connector sends series of the
+// same name, they take precedence in queries, so that no span is counted twice.
 package spanview
 
 import (
@@ -32,7 +33,7 @@ func New(opts Options) func(metricstore.Source) metricstore.Source {
 	}
 }
 
-// source adds exemplars to the series of the views.
+// source adds exemplars to the series of the views, and gives received series precedence over them.
 type source struct {
 	metricstore.Source
 	catalog *catalog

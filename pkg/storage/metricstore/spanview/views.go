@@ -209,7 +209,7 @@ type output struct {
 // outputs returns the series of v that a stored series contributes to.
 func (v *view) outputs(source labels.Labels) (all []output) {
 	b := labels.NewBuilder(source).Del(spanseries.Failed, spanseries.Excluded, spanseries.Abandoned, spanseries.LongRunning, spanseries.Auxiliary)
-	v.relabel(b.Set(model.MetricNameLabel, v.name).Set(model.JobLabel, "triflow"))
+	v.relabel(b.Set(model.MetricNameLabel, v.name).Set(model.JobLabel, viewJob))
 
 	lower := math.Inf(-1)
 	if v.form == formBucket {
