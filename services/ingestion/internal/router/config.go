@@ -19,6 +19,8 @@ import (
 type config struct {
 	Destinations []destination `yaml:"destinations"`
 	Pipelines    yaml.Node     `yaml:"pipelines"`
+	// DiscardBacklog names the destinations that may be removed although they have a backlog.
+	DiscardBacklog []string `yaml:"discard_backlog"`
 
 	hasPipelines  [3]bool // by signal
 	pipelinesYAML []byte

@@ -18,6 +18,10 @@ type update struct {
 
 // apply activates cfg for all records that no destination has started on. On error nothing changes.
 func (r *Router) apply(cfg *config) (err error) {
+	if err := r.checkRemovals(cfg); err != nil {
+		return err
+	}
+
 	var updates []*update
 	defer func() {
 		for _, u := range updates {
