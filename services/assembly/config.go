@@ -15,14 +15,15 @@ import (
 
 // Config configures trace assembly, storage and forwarding.
 type Config struct {
-	TraceIdleTimeout  time.Duration `name:"trace-idle-timeout" default:"6s" help:"Time without new spans after which a trace with a root span is decided (100ms to 1m)."`
-	TraceMaxWait      time.Duration `name:"trace-max-wait" default:"30s" help:"Maximum time from the first span of a trace to its decision (trace-idle-timeout to 50s)."`
-	MaxPendingBytes   int64         `name:"max-pending-bytes" type:"bytes" default:"0" help:"Memory limit for undecided spans (at least 1MiB). 0 uses a quarter of memory-limit, or half if assembly runs alone, and at most 256MiB. Near the limit, traces are decided early, possibly before their errors arrive. At the limit, ingestion is backpressured."`
-	Retention         time.Duration `name:"retention" default:"0s" help:"Retention period for kept traces, from when they are stored (at least 1m). 0 means 3d, or the existing ClickHouse TTL."`
-	MaxStoreBytes     int64         `name:"max-store-bytes" type:"bytes" default:"20GiB" help:"Maximum compressed size of kept traces, counted from when they are stored (at least 1MiB). The oldest are deleted first, also when the volume runs low. Does not apply to ClickHouse."`
-	MaxJournalBytes   int64         `name:"max-journal-bytes" type:"bytes" default:"1GiB" help:"Disk space for matching late and repeated spans in span metrics (1MiB to 8GiB), at most 5% of the volume. A quarter as much buffers metrics while the anomaly service is down."`
-	Forward           []string      `name:"forward" help:"OTLP endpoints to forward kept traces to, in failover order (grpc://, grpcs://, http:// or https:// with host and port)." placeholder:"URL,…"`
-	ForwardConfigFile string        `name:"forward-config-file" type:"path" help:"YAML file of additional OTLP destinations, in the format of ingestion-routes. Each receives all kept traces." placeholder:"FILE"`
+	TraceIdleTimeout      time.Duration `name:"trace-idle-timeout" default:"6s" help:"Time without new spans after which a trace with a root span is decided (100ms to 1m)."`
+	TraceMaxWait          time.Duration `name:"trace-max-wait" default:"30s" help:"Maximum time from the first span of a trace to its decision (trace-idle-timeout to 50s)."`
+	MaxPendingBytes       int64         `name:"max-pending-bytes" type:"bytes" default:"0" help:"Memory limit for undecided spans (at least 1MiB). 0 uses a quarter of memory-limit, or half if assembly runs alone, and at most 256MiB. Near the limit, traces are decided early, possibly before their errors arrive. At the limit, ingestion is backpressured."`
+	Retention             time.Duration `name:"retention" default:"0s" help:"Retention period for kept traces, from when they are stored (at least 1m). 0 means 3d, or the existing ClickHouse TTL."`
+	MaxStoreBytes         int64         `name:"max-store-bytes" type:"bytes" default:"20GiB" help:"Maximum compressed size of kept traces, counted from when they are stored (at least 1MiB). The oldest are deleted first, also when the volume runs low. Does not apply to ClickHouse."`
+	MaxJournalBytes       int64         `name:"max-journal-bytes" type:"bytes" default:"1GiB" help:"Disk space for matching late and repeated spans in span metrics (1MiB to 8GiB), at most 5% of the volume. A quarter as much buffers metrics while the anomaly service is down."`
+	Forward               []string      `name:"forward" help:"OTLP endpoints to forward kept traces to, in failover order (grpc://, grpcs://, http:// or https:// with host and port)." placeholder:"URL,…"`
+	ForwardConfigFile     string        `name:"forward-config-file" type:"path" help:"YAML file of additional OTLP destinations, in the format of ingestion-routes. Each receives all kept traces." placeholder:"FILE"`
+	ForwardDiscardBacklog []string      `name:"forward-discard-backlog" help:"Removed forwarding destinations whose undelivered spans may be discarded. The destination of assembly-forward is named forward." placeholder:"NAME,…"`
 
 	tuning *tuning // nil except in tests
 }

@@ -290,6 +290,13 @@ func (s *Service) flushOnce(ctx context.Context) {
 	s.metrics.expired.Add(ctx, int64(n))
 }
 
+// forget discards the data that this replica has derived or copied from the traces of a tenant.
+func (s *Service) forget(ctx context.Context, tenant string) error {
+	s.flusher.Forget(tenant)
+
+	return errors.Join(s.spanMetrics.Erase(ctx, tenant), s.forwarder.Purge(ctx))
+}
+
 // eraseOnce removes deleted traces from the files of the embedded store.
 func (s *Service) eraseOnce(ctx context.Context) {
 	if s.embedded == nil {

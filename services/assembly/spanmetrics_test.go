@@ -12,6 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/spancount"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
@@ -334,4 +335,37 @@ func TestThousandServicesFitTheDefaultLimits(t *testing.T) {
 	ledger, err := h.anomaly.store.Ledger(t.Context())
 	require.NoError(t, err)
 	require.Zero(t, ledger.SpanIncrements[metricstore.SeriesLimit])
+}
+
+func TestDeletionErasesTheJournalOfOneTenant(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+
+	failed := func(trace uint64) *tracev1.ResourceSpans {
+		s := NewSpan(trace, 1, 0, "get", KindServer, 0, 10)
+		s.Status = &tracev1.Status{Code: tracev1.Status_STATUS_CODE_ERROR, Message: "the same error in both tenants"}
+
+		return ServiceSpans("api", s)
+	}
+
+	for i, name := range []string{"globex", "acme"} {
+		h.tenant = name
+		h.push(uint64(i+1), failed(1))
+		h.publish()
+	}
+
+	_, err := h.server.DeleteTraces(tenant.NewContext(t.Context(), "acme"), &assemblyv1.DeleteTracesRequest{Tenant: "acme"})
+	require.NoError(t, err)
+
+	h.push(3, failed(2))
+	h.publish()
+	h.crash()
+
+	// Only the journal can recognize a repeated span.
+	h.push(4, failed(2))
+	require.Equal(t, []string{"2 20ms"}, h.totals(spanseries.Spans), "a trace after the deletion is remembered")
+
+	h.tenant = "globex"
+	h.push(5, failed(1))
+	require.Equal(t, []string{"1 10ms"}, h.totals(spanseries.Spans), "the trace of another tenant is remembered")
 }

@@ -125,7 +125,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	}
 
 	s.forwarder, err = forwarder.New(
-		forwarder.Config{URLs: cfg.Forward, ConfigFile: cfg.ForwardConfigFile, MaxBytes: maxForwardBytes},
+		forwarder.Config{URLs: cfg.Forward, ConfigFile: cfg.ForwardConfigFile, MaxBytes: maxForwardBytes, DiscardBacklog: cfg.ForwardDiscardBacklog},
 		export.Deps{Now: deps.Now, Rand: deps.Rand, Log: deps.Log, LookupEnv: deps.LookupEnv},
 		filepath.Join(deps.Dir, "forward"), s.metrics.forwardDropped,
 	)
@@ -140,7 +140,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	s.wireWritePath(faults, clocks)
 	s.local = &query.Local{
 		Live: s.live, Store: store, Reservoir: s.reservoir, FaultRegistry: faults, Clocks: clocks,
-		Ledger: s.ledgerSnapshot, SavedLedgers: savedLedgers, Quality: s.flusher.Quality, Forget: s.flusher.Forget, Now: deps.Now,
+		Ledger: s.ledgerSnapshot, SavedLedgers: savedLedgers, Quality: s.flusher.Quality, Forget: s.forget, Now: deps.Now,
 	}
 	stats := &history.Reader{Series: deps.Series, Now: deps.Now}
 	s.server = api.NewServer(query.New(s.local, s.peers), stats, deps.Sampling, s.spanMetrics, s.tails, s.peers)

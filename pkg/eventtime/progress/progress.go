@@ -135,6 +135,14 @@ func (t *Tracker) Release(batches ...*Batch) {
 	}
 }
 
+// Forget removes the senders of a tenant. A later batch adds its senders again.
+func (t *Tracker) Forget(tenant string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	delete(t.tenants, tenant)
+}
+
 // Report returns the current progress and removes idle senders. The caller must not modify the senders of the result.
 func (t *Tracker) Report(source string, signal handoffv1.Signal) *anomalyv1.ReportProgressRequest {
 	return t.report(source, signal, func(*senderState) bool { return true })

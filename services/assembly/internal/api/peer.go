@@ -130,7 +130,7 @@ func (srv *peerServer) ReadFaults(ctx context.Context, _ *assemblyv1.ReadFaultsR
 }
 
 func (srv *peerServer) DeleteDerived(ctx context.Context, _ *assemblyv1.DeleteDerivedRequest) (*assemblyv1.DeleteDerivedResponse, error) {
-	if err := srv.local.DeleteDerived(tenant.FromContext(ctx)); err != nil {
+	if err := srv.local.DeleteDerived(ctx, tenant.FromContext(ctx)); err != nil {
 		return nil, toStatus(err)
 	}
 	return &assemblyv1.DeleteDerivedResponse{Node: srv.node}, nil

@@ -16,6 +16,8 @@ type Config struct {
 	URLs       []string // failover endpoints of one destination, in order of priority
 	ConfigFile string   // YAML file with further destinations
 	MaxBytes   int64
+	// DiscardBacklog names the removed destinations whose backlog may be discarded.
+	DiscardBacklog []string
 }
 
 // defaultDestination names the destination configured by flags.

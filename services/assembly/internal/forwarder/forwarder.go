@@ -61,11 +61,15 @@ type record struct {
 	trace id.Trace
 }
 
-// New opens the WAL in dir. It returns nil if no destination is configured.
+// New opens the WAL in dir. It returns nil, and deletes the WAL, if no destination is configured. It
+// fails if a removed destination has a backlog, unless cfg.DiscardBacklog names that destination.
 func New(cfg Config, deps export.Deps, dir string, dropped metric.Int64Counter) (_ *Forwarder, err error) {
 	backends, err := cfg.destinations()
-	if len(backends) == 0 || err != nil {
+	if err != nil {
 		return nil, err
+	}
+	if _, err := os.Stat(dir); len(backends) == 0 && errors.Is(err, os.ErrNotExist) {
+		return nil, nil
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create forwarding directory: %w", err)
@@ -74,6 +78,10 @@ func New(cfg Config, deps export.Deps, dir string, dropped metric.Int64Counter) 
 	f := &Forwarder{dropped: dropped, limit: cfg.MaxBytes, logger: deps.Log}
 	if f.wal, err = wal.Open(dir, wal.Options{SegmentBytes: segmentBytes, MaxBytes: cfg.MaxBytes, Log: deps.Log}); err != nil {
 		return nil, err
+	}
+
+	if err := checkRemovals(f.wal, backends, cfg.DiscardBacklog); err != nil {
+		return nil, errors.Join(err, f.wal.Close())
 	}
 
 	for _, dest := range backends {
@@ -87,7 +95,37 @@ func New(cfg Config, deps export.Deps, dir string, dropped metric.Int64Counter) 
 	if err := f.pruneCheckpoints(); err != nil {
 		return nil, errors.Join(err, f.wal.Close())
 	}
+
+	if len(backends) == 0 {
+		return nil, errors.Join(f.wal.Close(), os.RemoveAll(dir))
+	}
+
 	return f, nil
+}
+
+// checkRemovals returns an error for each removed destination that has a backlog and is not in discard.
+func checkRemovals(log *wal.Log, configured []export.Config, discard []string) (err error) {
+	for _, c := range log.Checkpoints()[1:] {
+		isConfigured := slices.ContainsFunc(configured, func(dest export.Config) bool { return dest.Name == c.Name })
+		if isConfigured || c.Records == 0 || slices.Contains(discard, c.Name) {
+			continue
+		}
+
+		err = errors.Join(err, fmt.Errorf("the removed destination %[1]s has a backlog of %[2]d spans (%[3]d bytes); "+
+			"configure it again to deliver them, or discard them with --assembly-forward-discard-backlog=%[1]s", c.Name, c.Weight, c.Bytes))
+	}
+
+	return err
+}
+
+// Purge removes the delivered spans of all tenants from disk. It is safe for concurrent use, and f may
+// be nil.
+func (f *Forwarder) Purge(ctx context.Context) error {
+	if f == nil {
+		return nil
+	}
+
+	return f.wal.Purge(ctx)
 }
 
 // open connects a destination to the WAL. A new destination starts at the end.
@@ -112,6 +150,9 @@ func (f *Forwarder) pruneCheckpoints() error {
 		if f.hasDestination(m.Name) {
 			continue
 		}
+
+		f.logger.Info("destination removed", "destination", m.Name, "backlog_items", m.Weight)
+
 		if err := f.wal.DeleteCheckpoint(m.Name); err != nil {
 			return err
 		}

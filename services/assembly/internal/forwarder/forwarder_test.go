@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
@@ -146,4 +149,39 @@ func TestSplitDoesNotRepeatLargeResource(t *testing.T) {
 	}
 	require.Equal(t, request.Items, items)
 	require.Less(t, size, 2*len(request.Bytes))
+}
+
+func TestRemovingDestinationWithBacklogNeedsConfirmation(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "forward")
+	deps := export.Deps{Now: time.Now, Rand: func() float64 { return 0 }, Log: slog.New(slog.DiscardHandler)}
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+
+	configured := Config{URLs: []string{"grpc://127.0.0.1:9"}, MaxBytes: 2 * segmentBytes}
+
+	f, err := New(configured, deps, dir, noop.Int64Counter{})
+	require.NoError(t, err)
+	require.NoError(t, f.Append(t.Context(), []tracestore.Fragment{{Spans: model.Spans{Request: make([]byte, 10), Arrivals: []model.Arrival{{Spans: 3}}}}}))
+	require.NoError(t, f.Run(stopped))
+
+	file := filepath.Join(t.TempDir(), "destinations.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("destinations: [{name: other, endpoints: [{url: 'grpc://127.0.0.1:9'}]}]"), 0o600))
+
+	for _, cfg := range []Config{{}, {ConfigFile: file}, {DiscardBacklog: []string{"other"}}} {
+		cfg.MaxBytes = configured.MaxBytes
+
+		_, err = New(cfg, deps, dir, noop.Int64Counter{})
+		require.ErrorContains(t, err, "the removed destination forward has a backlog of 3 spans")
+		require.ErrorContains(t, err, "--assembly-forward-discard-backlog=forward")
+	}
+
+	f, err = New(configured, deps, dir, noop.Int64Counter{})
+	require.NoError(t, err)
+	require.EqualValues(t, 3, f.destinations[0].checkpoint.Stats().Weight, "the backlog is kept")
+	require.NoError(t, f.Run(stopped))
+
+	f, err = New(Config{MaxBytes: configured.MaxBytes, DiscardBacklog: []string{"forward"}}, deps, dir, noop.Int64Counter{})
+	require.NoError(t, err)
+	require.Nil(t, f)
+	require.NoDirExists(t, dir)
 }

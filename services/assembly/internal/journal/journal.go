@@ -55,6 +55,7 @@ type Journal struct {
 	read       []byte
 	indexBytes atomic.Int64
 	expired    bool // Prune has files to delete
+	erasures   uint64
 }
 
 // Open opens or creates a journal with the given extents.
@@ -81,8 +82,9 @@ func Open(opts Options, extents []Extent, now time.Time) (*Journal, error) {
 	return j, nil
 }
 
-// Generation identifies the current file. Values written in one generation expire together.
-func (j *Journal) Generation() uint64 { return j.segments[0].Number }
+// Generation increases with each new file and each call of Erase. The values written in the current
+// generation exist, and expire together.
+func (j *Journal) Generation() uint64 { return j.segments[0].Number + j.erasures }
 
 // Put replaces the value of key and lists the key under each tag.
 func (j *Journal) Put(key uint64, value []byte, tags ...uint64) {
@@ -105,6 +107,9 @@ func (j *Journal) Get(key uint64) []byte {
 		j.read = slices.Grow(j.read[:0], int(at.size))[:at.size]
 		if err := s.readAt(j.read, at); err != nil {
 			j.opts.OnCorruption(err)
+			return nil
+		}
+		if record(j.read).key() != key { // it was erased
 			return nil
 		}
 		return record(j.read).value()

@@ -1,6 +1,8 @@
 package journal
 
 import (
+	"bytes"
+	"io"
 	"testing"
 	"time"
 
@@ -77,4 +79,35 @@ func TestCorruptValuesAreReported(t *testing.T) {
 		require.Nil(t, j.Get(2))
 	}
 	require.Equal(t, 2, reports)
+}
+
+func TestEraseOverwritesOnlyMatchingValues(t *testing.T) {
+	opts := testOptions(t)
+	j := mustOpen(t, opts, nil)
+	j.Put(1, []byte("secret, replaced"))
+	j.Put(2, []byte("kept"), 7)
+	j.Put(1, []byte("secret"), 7)
+	extents := mustSync(t, j)
+
+	j.Put(3, []byte("secret, never committed"))
+	mustSync(t, j)
+
+	j = mustOpen(t, opts, extents)
+	generation := j.Generation()
+	require.NoError(t, j.Erase(func(value []byte) bool { return bytes.HasPrefix(value, []byte("secret")) }))
+	require.Greater(t, j.Generation(), generation, "the caller must write its symbols again")
+
+	file, err := opts.FS.Open(segmentName(1))
+	require.NoError(t, err)
+
+	defer file.Close()
+
+	content, err := io.ReadAll(file)
+	require.NoError(t, err)
+	require.NotContains(t, string(content), "secret")
+
+	for _, j := range []*Journal{j, mustOpen(t, opts, extents)} {
+		require.Nil(t, j.Get(1))
+		require.Equal(t, "kept", string(j.Get(2)))
+	}
 }

@@ -19,7 +19,10 @@ import (
 // (4), the tags (8 each) and the value. Integers are little-endian.
 type record []byte
 
-const headerBytes = 20
+const (
+	headerBytes     = 20
+	readBufferBytes = 64 << 10
+)
 
 func appendRecord(dst []byte, key uint64, value []byte, tags []uint64) []byte {
 	from, le := len(dst), binary.LittleEndian
@@ -137,26 +140,40 @@ func (s *segment) indexBytes() int64 {
 // load indexes the file. It shortens the extent to end before the first invalid record.
 func (s *segment) load() error {
 	end := s.SizeBytes
-	in := bufio.NewReaderSize(io.NewSectionReader(s.file, 0, end), 64<<10)
+	in := bufio.NewReaderSize(io.NewSectionReader(s.file, 0, end), readBufferBytes)
+
 	var r record
+
 	for s.SizeBytes = 0; s.SizeBytes < end; s.SizeBytes += int64(len(r)) {
-		header, err := in.Peek(headerBytes)
-		if err != nil {
-			return s.corrupt(s.SizeBytes, err)
+		var err error
+		if r, err = s.readNext(in, r, s.SizeBytes, end); err != nil {
+			return err
 		}
 
-		size := record(header).size()
-		if size < headerBytes || int64(size) > end-s.SizeBytes {
-			return s.corrupt(s.SizeBytes, nil)
-		}
-
-		r = slices.Grow(r[:0], size)[:size]
-		if _, err := io.ReadFull(in, r); err != nil || !r.valid() {
-			return s.corrupt(s.SizeBytes, err)
-		}
 		s.add(s.SizeBytes, r)
 	}
+
 	return nil
+}
+
+// readNext reads the record at offset, where in must be positioned. It reuses the memory of r.
+func (s *segment) readNext(in *bufio.Reader, r record, offset, end int64) (record, error) {
+	header, err := in.Peek(headerBytes)
+	if err != nil {
+		return nil, s.corrupt(offset, err)
+	}
+
+	size := record(header).size()
+	if size < headerBytes || int64(size) > end-offset {
+		return nil, s.corrupt(offset, nil)
+	}
+
+	r = slices.Grow(r[:0], size)[:size]
+	if _, err := io.ReadFull(in, r); err != nil || !r.valid() {
+		return nil, s.corrupt(offset, err)
+	}
+
+	return r, nil
 }
 
 func (s *segment) readAt(r record, at location) error {

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"context"
 	"time"
 
 	"github.com/triflow/triflow/pkg/tenant"
@@ -26,8 +27,9 @@ type Local struct {
 	Ledger        func(tenant string) *assemblyv1.GetLedgerResponse
 	SavedLedgers  *savedledger.Store
 	Quality       func(tenant string) *assemblyv1.ListQualityResponse
-	Forget        func(tenant string) // discards in-memory data derived from traces
 	Now           func() time.Time
+	// Forget discards the data that was derived from the traces of a tenant, outside of Store.
+	Forget func(ctx context.Context, tenant string) error
 }
 
 // Faults returns a tenant's control-flow faults on this replica.
@@ -37,7 +39,11 @@ func (l *Local) Faults(tenant string) ([]*assemblyv1.ControlFault, error) {
 }
 
 // DeleteDerived deletes the data that this replica derived from the traces of a tenant.
-func (l *Local) DeleteDerived(tenant string) error {
-	l.Forget(tenant) // first, so that later commits do not store the faults again
+func (l *Local) DeleteDerived(ctx context.Context, tenant string) error {
+	// This is first, so that later commits do not store the faults again.
+	if err := l.Forget(ctx, tenant); err != nil {
+		return err
+	}
+
 	return l.Store.DeleteFaults(tenant)
 }

@@ -172,7 +172,7 @@ func (qr *Querier) DeleteTenant(ctx context.Context) (uint64, error) {
 	name := tenant.FromContext(ctx)
 	ctx, missing := fanout.WithMissing(ctx)
 	_, err := fanout.Call(ctx, qr.peers, fanout.DeleteTimeout, func() error {
-		return qr.local.DeleteDerived(name)
+		return qr.local.DeleteDerived(ctx, name)
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.DeleteDerivedResponse, error) {
 		return c.DeleteDerived(ctx, new(assemblyv1.DeleteDerivedRequest))
 	})

@@ -16,6 +16,7 @@ type Journal interface {
 	Put(key uint64, value []byte, tags ...uint64)
 	Get(key uint64) []byte
 	AppendTagged(keys []uint64, tag uint64) []uint64
+	Erase(match func(value []byte) bool) error
 }
 
 // trace holds the counted spans of one trace.

@@ -30,6 +30,8 @@ const (
 
 // variantFields holds what summaries know about a span in addition to its operation.
 type variantFields struct {
+	// Tenant lets Counter.Erase find the variant in the journal.
+	Tenant  string `json:",omitempty"`
 	Detail  string `json:",omitempty"`
 	IsQuery bool   `json:",omitempty"`
 	// Socket is the address of a call whose peer is not named by its host.
@@ -84,6 +86,7 @@ func (t *variantTable) get(view *otlp.Traces, in *otlp.Span, class *spanclass.Cl
 	}
 
 	f := v.fields()
+	f.Tenant = s.op.Tenant
 	f.Status = status
 	t.buffer = spantext.Error(t.buffer, view, in)
 	f.Message = t.messages.Get(s.op.childFact, s.end, t.buffer)
@@ -143,7 +146,7 @@ func (t *variantTable) shapeOf(text []byte) uint64 {
 }
 
 func (t *variantTable) describe(key variantKey, class *spanclass.Class, s *span) variantFields {
-	f := variantFields{IsQuery: class.IsQuery}
+	f := variantFields{Tenant: s.op.Tenant, IsQuery: class.IsQuery}
 
 	if key.socket != 0 && t.limiter.admit(hash(s.op.ServiceKey, "sockets"), key.socket, s.end, maxDependencies) {
 		f.Socket = truncate.Valid(string(class.Socket), maxLabelBytes)

@@ -12,6 +12,8 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/spancount"
 )
 
+var errClosed = errors.New("span metrics store is closed")
+
 // round is a set of batches that are counted and committed together.
 type round struct {
 	number uint64
@@ -63,7 +65,7 @@ func (rec *Recorder) Sync(number uint64) error {
 	rec.roundMu.Lock()
 	defer rec.roundMu.Unlock()
 	if rec.closed {
-		return errors.New("span metrics store is closed")
+		return errClosed
 	}
 	if err := rec.finish(); err != nil || number <= rec.committed.Load() {
 		return err

@@ -34,8 +34,8 @@ type StoreServiceClient interface {
 	// time range).
 	AggregateTraces(ctx context.Context, in *AggregateTracesRequest, opts ...grpc.CallOption) (*AggregateTracesResponse, error)
 	// DeleteTraces deletes the stored traces, control faults, clock offsets and quality counts of the
-	// caller's tenant. Traces disappear from queries immediately and from disk when their segment
-	// expires. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
+	// caller's tenant. Traces disappear from queries immediately and from disk in the
+	// background. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
 	// again a minute after the tenant's last span. Errors: INVALID_ARGUMENT without a tenant;
 	// PERMISSION_DENIED for another tenant; UNAVAILABLE, listing unreachable replicas, after a
 	// partial deletion (retry).
@@ -81,8 +81,8 @@ type StoreServiceServer interface {
 	// time range).
 	AggregateTraces(context.Context, *AggregateTracesRequest) (*AggregateTracesResponse, error)
 	// DeleteTraces deletes the stored traces, control faults, clock offsets and quality counts of the
-	// caller's tenant. Traces disappear from queries immediately and from disk when their segment
-	// expires. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
+	// caller's tenant. Traces disappear from queries immediately and from disk in the
+	// background. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
 	// again a minute after the tenant's last span. Errors: INVALID_ARGUMENT without a tenant;
 	// PERMISSION_DENIED for another tenant; UNAVAILABLE, listing unreachable replicas, after a
 	// partial deletion (retry).

@@ -48,8 +48,8 @@ type StoreServiceClient interface {
 	// time range).
 	AggregateTraces(context.Context, *connect.Request[v1.AggregateTracesRequest]) (*connect.Response[v1.AggregateTracesResponse], error)
 	// DeleteTraces deletes the stored traces, control faults, clock offsets and quality counts of the
-	// caller's tenant. Traces disappear from queries immediately and from disk when their segment
-	// expires. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
+	// caller's tenant. Traces disappear from queries immediately and from disk in the
+	// background. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
 	// again a minute after the tenant's last span. Errors: INVALID_ARGUMENT without a tenant;
 	// PERMISSION_DENIED for another tenant; UNAVAILABLE, listing unreachable replicas, after a
 	// partial deletion (retry).
@@ -105,8 +105,8 @@ type StoreServiceHandler interface {
 	// time range).
 	AggregateTraces(context.Context, *connect.Request[v1.AggregateTracesRequest]) (*connect.Response[v1.AggregateTracesResponse], error)
 	// DeleteTraces deletes the stored traces, control faults, clock offsets and quality counts of the
-	// caller's tenant. Traces disappear from queries immediately and from disk when their segment
-	// expires. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
+	// caller's tenant. Traces disappear from queries immediately and from disk in the
+	// background. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
 	// again a minute after the tenant's last span. Errors: INVALID_ARGUMENT without a tenant;
 	// PERMISSION_DENIED for another tenant; UNAVAILABLE, listing unreachable replicas, after a
 	// partial deletion (retry).

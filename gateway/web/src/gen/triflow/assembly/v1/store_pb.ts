@@ -270,8 +270,8 @@ export const StoreService: GenService<{
   },
   /**
    * DeleteTraces deletes the stored traces, control faults, clock offsets and quality counts of the
-   * caller's tenant. Traces disappear from queries immediately and from disk when their segment
-   * expires. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
+   * caller's tenant. Traces disappear from queries immediately and from disk in the
+   * background. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
    * again a minute after the tenant's last span. Errors: INVALID_ARGUMENT without a tenant;
    * PERMISSION_DENIED for another tenant; UNAVAILABLE, listing unreachable replicas, after a
    * partial deletion (retry).
