@@ -84,7 +84,7 @@ type Service struct {
 	closers   []func() error  // in opening order
 	stopped   atomic.Bool
 
-	evaluateMu sync.Mutex // serializes evaluate
+	evaluateMu sync.Mutex // serializes evaluate and the deletion of baselines
 }
 
 // New opens the stores in deps.Dir and restores the baselines. Only store maintenance starts before
@@ -204,7 +204,7 @@ func (s *Service) notify(tenant, id string) {
 
 // Register registers the gRPC services with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
-	anomalyv1.RegisterAnomalyServiceServer(r, api.New(s.store, s.monitor, s.anomalies, s.deps.Logs))
+	anomalyv1.RegisterAnomalyServiceServer(r, api.New(s.store, s.monitor, s.anomalies, s.deps.Logs, s.deleteMetrics))
 	anomalyv1.RegisterSeriesServiceServer(r, api.NewSeries(s.store, s.monitor, s.addIncrements, s.deps.Now))
 	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidenceapi.New(s.store, s.anomalies))
 	evidencev1.RegisterAlertEvidenceServiceServer(r, s.loops)
@@ -216,7 +216,7 @@ func (s *Service) addIncrements(ctx context.Context, in *anomalyv1.AddIncrements
 	}
 
 	if in.GetDeleteSummaries() {
-		return s.loops.NoteDeleted(tenant.FromContext(ctx))
+		return s.deleteQuotes(ctx)
 	}
 
 	s.loops.NoteStored(tenant.FromContext(ctx), in)

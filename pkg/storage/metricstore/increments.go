@@ -21,6 +21,7 @@ import (
 	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
@@ -59,7 +60,12 @@ func (s *Store) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRe
 
 // WriteIncrements is like AddIncrements, but does not wait until the request is durable.
 func (s *Store) WriteIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRequest) error {
-	err := s.update(ctx, delivery{keySequence, in.GetSource(), in.GetSequence()}, func(x *transaction) {
+	d := delivery{keySequence, in.GetSource(), in.GetSequence()}
+	if in.GetDeleteSeries() {
+		return s.deleteSeries(ctx, d)
+	}
+
+	err := s.update(ctx, d, func(x *transaction) {
 		if x.tenant != nil {
 			x.rows = x.tenant.derived.Begin(x.batch)
 			x.relabel(in.GetRelabels())
@@ -78,7 +84,7 @@ func (s *Store) WriteIncrements(ctx context.Context, in *anomalyv1.AddIncrements
 	}
 
 	if in.GetDeleteSummaries() {
-		s.compactSummaries(ctx)
+		return s.purge(ctx, summaryRanges(tenant.FromContext(ctx)))
 	}
 	return nil
 }

@@ -155,21 +155,7 @@ func (s *Store) trim(t *tenantStore, now time.Time, limit sizeLimits) error {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 
-	idle := now.Add(-min(activePeriod, s.opts.Retention)).UnixMilli()
-	t.streams.DeleteFunc(func(st *stream) bool {
-		if st.lastWrite >= idle {
-			return false
-		}
-		s.limits.release(st.owner.Value(), int(st.cost))
-		return true
-	})
-
-	for id, a := range t.activeDerived {
-		if a.lastWrite < idle {
-			s.limits.release(a.owner.Value(), 1)
-			delete(t.activeDerived, id)
-		}
-	}
+	s.expireActive(t, now.Add(-min(activePeriod, s.opts.Retention)).UnixMilli())
 
 	if t.lastWrite < now.Add(-s.opts.Retention).UnixMilli() {
 		return s.removeTenant(t)
@@ -186,6 +172,25 @@ func (s *Store) trim(t *tenantStore, now time.Time, limit sizeLimits) error {
 		return t.samples.trimIdle(now)
 	}
 	return errors.Join(t.samples.trimIdle(now), t.derived.Checkpoint(now.UnixMilli()))
+}
+
+// expireActive releases the capacity of the series that were last written before a wall time in Unix
+// milliseconds. The caller holds writeMu.
+func (s *Store) expireActive(t *tenantStore, before int64) {
+	t.streams.DeleteFunc(func(st *stream) bool {
+		if st.lastWrite >= before {
+			return false
+		}
+		s.limits.release(st.owner.Value(), int(st.cost))
+		return true
+	})
+
+	for id, a := range t.activeDerived {
+		if a.lastWrite < before {
+			s.limits.release(a.owner.Value(), 1)
+			delete(t.activeDerived, id)
+		}
+	}
 }
 
 // removeTenant deletes a tenant whose tables are empty. Its ledger and positions remain.

@@ -27,7 +27,7 @@ import (
 var ErrClosed = errors.New("metric store is closed")
 
 // Subdirectories of Options.Dir.
-const pointsDir, tsdbDir = "points", "tsdb"
+const pointsDir, tsdbDir, deletedDir = "points", "tsdb", "deleted"
 
 // maxUnsynced limits the callbacks that wait for a sync. Beyond it, AfterSync blocks.
 const maxUnsynced = 1024
@@ -111,6 +111,10 @@ func (s *Store) openFiles() (err error) {
 	if err := os.MkdirAll(s.opts.Dir, 0o750); err != nil {
 		return err
 	}
+	if err := os.RemoveAll(filepath.Join(s.opts.Dir, deletedDir)); err != nil {
+		return err
+	}
+
 	// Each flush overlaps all series of a partition, so each compaction of level 0 rewrites the base
 	// level. The threshold halves their number.
 	options := pebbledb.SharedOptions(s.opts.Memory)

@@ -49,9 +49,8 @@ func SummaryWriter(in *anomalyv1.AddIncrementsRequest) uint64 {
 // addSummaries stores the blocks of a request without decoding them.
 func (x *transaction) addSummaries(in *anomalyv1.AddIncrementsRequest) {
 	if in.GetDeleteSummaries() {
-		for _, kind := range []byte{keySummary, keySummaryPartition} {
-			prefix := tenantKey(kind, x.tenant.name)
-			x.check(x.batch.DeleteRange(prefix, append(prefix, 0xff), nil))
+		for _, keys := range summaryRanges(x.tenant.name) {
+			x.check(x.batch.DeleteRange(keys.Start, keys.End, nil))
 		}
 	}
 
@@ -80,19 +79,6 @@ func (x *transaction) addSummaries(in *anomalyv1.AddIncrementsRequest) {
 		}
 
 		x.check(x.batch.Set(key, binary.AppendVarint(binary.AppendVarint(nil, x.now), sizeBytes), nil))
-	}
-}
-
-// compactSummaries removes the deleted summaries of a tenant from the tables on disk.
-func (s *Store) compactSummaries(ctx context.Context) {
-	if s.enter() != nil {
-		return
-	}
-	defer s.calls.Done()
-
-	prefix := tenantKey(keySummary, tenant.FromContext(ctx))
-	if err := s.reclaim(ctx, []pebble.KeyRange{{Start: prefix, End: append(prefix, 0xff)}}); err != nil {
-		s.opts.Log.Warn("deleted summaries stay on disk until a later compaction", "error", err)
 	}
 }
 

@@ -99,7 +99,18 @@ func (s *Store) tenantForWrite(name string) (*tenantStore, error) {
 	return s.openTenant(name)
 }
 
-func (s *Store) openTenant(name string) (t *tenantStore, err error) {
+func (s *Store) openTenant(name string) (*tenantStore, error) {
+	t, err := s.newTenant(name)
+	if err != nil {
+		return nil, err
+	}
+
+	s.addTenant(t)
+
+	return t, nil
+}
+
+func (s *Store) newTenant(name string) (t *tenantStore, err error) {
 	dir := filepath.Join(s.opts.Dir, tsdbDir, fmt.Sprintf("%.16x", sha256.Sum256([]byte(name))))
 	t = &tenantStore{
 		name: name, samples: newSampleDB(dir, s.opts),
@@ -117,11 +128,16 @@ func (s *Store) openTenant(name string) (t *tenantStore, err error) {
 			return nil, err
 		}
 	}
+
+	return t, nil
+}
+
+// addTenant replaces any tenant of the same name.
+func (s *Store) addTenant(t *tenantStore) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	s.tenants[name] = t
-	return t, nil
+	s.tenants[t.name] = t
 }
 
 func (s *Store) loadTenants() error {

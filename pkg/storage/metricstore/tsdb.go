@@ -235,7 +235,7 @@ func (d *sampleDB) remove() error {
 		return err
 	}
 	d.damaged.Store(false)
-	return os.RemoveAll(d.dir)
+	return removeAtomically(d.opts.Dir, d.dir)
 }
 
 // deleteExpiredBlocks does not wait for the next compaction, which can be two hours away. The TSDB

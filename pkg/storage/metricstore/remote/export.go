@@ -82,6 +82,9 @@ func (s *Storage) Export(ctx context.Context) error {
 // exportTenant sends at most one range, which ends at or before until, and returns the start of the
 // next. It skips time without data up to limit.
 func (s *Storage) exportTenant(ctx context.Context, until, limit int64) (int64, error) {
+	s.exportMu.Lock()
+	defer s.exportMu.Unlock()
+
 	name := tenant.FromContext(ctx)
 	c, err := s.state.checkpoint(name)
 	if err != nil {
@@ -177,12 +180,10 @@ func (s *Storage) followOtherWriter(ctx context.Context, c checkpoint) (checkpoi
 	batch := s.state.NewBatch()
 	defer batch.Close()
 
-	for _, kind := range []byte{keyTotal, keyRequest} {
-		keys := keyRange(kind, name)
-		if err := batch.DeleteRange(keys.LowerBound, keys.UpperBound, nil); err != nil {
-			return c, err
-		}
+	if err := deleteSamples(batch, name); err != nil {
+		return c, err
 	}
+
 	s.opts.Store.MarkExported(ctx, last)
 	c = checkpoint{until: last, takeover: true}
 	return c, s.state.commit(batch, name, c)

@@ -44,6 +44,9 @@ type Storage struct {
 	samples, failures metric.Int64Counter
 	gauges            metric.Registration
 
+	// exportMu is held while a tenant is exported or deleted.
+	exportMu sync.Mutex
+
 	// Used only by Export.
 	checked     map[string]bool // tenants for which other writers have been looked up
 	labelLimits map[string]int  // by tenant, the number of labels that the backend allows, once it has stated it

@@ -35,11 +35,33 @@ type server struct {
 	localizer *breakdown.Localizer
 	promQL    rangeQuerier
 	logs      LogsClient
+
+	deleteMetrics func(context.Context) error
 }
 
-// New returns the handlers, which are safe for concurrent use.
-func New(store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.Store, logs LogsClient) anomalyv1.AnomalyServiceServer {
-	return &server{store: store, monitor: m, anomalies: anomalies, localizer: breakdown.New(store, m), promQL: store, logs: logs}
+// New returns the handlers, which are safe for concurrent use. deleteMetrics deletes the metrics of
+// the context's tenant.
+func New(
+	store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.Store, logs LogsClient, deleteMetrics func(context.Context) error,
+) anomalyv1.AnomalyServiceServer {
+	return &server{
+		store: store, monitor: m, anomalies: anomalies, localizer: breakdown.New(store, m), promQL: store, logs: logs, deleteMetrics: deleteMetrics,
+	}
+}
+
+func (s *server) DeleteMetrics(ctx context.Context, in *anomalyv1.DeleteMetricsRequest) (*anomalyv1.DeleteMetricsResponse, error) {
+	if in.GetTenant() == "" {
+		return nil, rpc.InvalidArgument("tenant", "must not be empty")
+	}
+	if in.GetTenant() != tenant.FromContext(ctx) {
+		return nil, status.Error(codes.PermissionDenied, "tenant must be the caller's tenant")
+	}
+
+	if err := s.deleteMetrics(ctx); err != nil {
+		return nil, rpc.Unavailable(time.Second, fmt.Sprintf("the deletion of metrics is incomplete; retry it: %v", err))
+	}
+
+	return &anomalyv1.DeleteMetricsResponse{}, nil
 }
 
 func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {

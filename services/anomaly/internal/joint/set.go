@@ -123,6 +123,19 @@ func (s *Set) Flush(now int64) {
 	s.changed = slices.Delete(s.changed, 0, len(s.changed))
 }
 
+// Delete removes the entities of a tenant without publishing their anomalies. It must follow Flush.
+func (s *Set) Delete(tenant string) {
+	for key, e := range s.entities {
+		if key.Tenant != tenant {
+			continue
+		}
+
+		s.buffered -= e.buffered
+		e.releaseModel()
+		delete(s.entities, key)
+	}
+}
+
 // Maintain applies the timeouts. Call it every few seconds.
 func (s *Set) Maintain(now int64) {
 	for key, e := range s.entities {

@@ -38,11 +38,16 @@ func (m *Monitor) expire(now int64) {
 		g.Windows.Trim(oldest)
 		g.Unaligned = slices.DeleteFunc(g.Unaligned, func(i watermark.Interval) bool { return i.To < oldest-maxLateness })
 		if len(g.series)+len(g.presence.Entities) == 0 && now-g.updatedAt > int64(m.opts.SeriesTTL)+maxLateness {
-			delete(m.groups, key)
-			if key.Signal != metrics {
-				m.groupPools[key.Signal].Release(share(key, ""), 1)
-			}
+			m.removeGroup(key)
 		}
+	}
+}
+
+func (m *Monitor) removeGroup(key watermark.Key) {
+	delete(m.groups, key)
+
+	if key.Signal != metrics {
+		m.groupPools[key.Signal].Release(share(key, ""), 1)
 	}
 }
 

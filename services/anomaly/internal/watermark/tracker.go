@@ -82,6 +82,18 @@ func (t *Tracker) Checkpoint() Checkpoint {
 	return c
 }
 
+// Forget removes the senders of a tenant. A later report adds its senders again.
+func (t *Tracker) Forget(tenant string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for key := range t.services {
+		if key.Tenant == tenant {
+			delete(t.services, key)
+		}
+	}
+}
+
 // AddBacklog records the report of an ingestion instance and retains it.
 func (t *Tracker) AddBacklog(now int64, in *anomalyv1.ReportBacklogRequest) {
 	t.mu.Lock()

@@ -95,6 +95,8 @@ func (t *Tenant) Delete(ctx context.Context) (int, error) {
 	}
 	defer t.unlock()
 
+	t.progress.Forget(t.name)
+
 	n, err := t.store.Clear(ctx)
 	if err = errors.Join(err, t.restore()); err == nil {
 		err = t.sync(ctx, noService)

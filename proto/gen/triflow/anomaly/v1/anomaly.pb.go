@@ -3285,6 +3285,89 @@ func (x *AnomalousPeriod) GetEndTime() *timestamppb.Timestamp {
 	return nil
 }
 
+// DeleteMetricsRequest identifies a tenant.
+type DeleteMetricsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Must be the caller's tenant.
+	Tenant        string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteMetricsRequest) Reset() {
+	*x = DeleteMetricsRequest{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteMetricsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteMetricsRequest) ProtoMessage() {}
+
+func (x *DeleteMetricsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteMetricsRequest.ProtoReflect.Descriptor instead.
+func (*DeleteMetricsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *DeleteMetricsRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+// DeleteMetricsResponse is empty.
+type DeleteMetricsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteMetricsResponse) Reset() {
+	*x = DeleteMetricsResponse{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteMetricsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteMetricsResponse) ProtoMessage() {}
+
+func (x *DeleteMetricsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteMetricsResponse.ProtoReflect.Descriptor instead.
+func (*DeleteMetricsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{39}
+}
+
 var File_triflow_anomaly_v1_anomaly_proto protoreflect.FileDescriptor
 
 const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
@@ -3555,7 +3638,10 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0fAnomalousPeriod\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime*L\n" +
+	"\bend_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\".\n" +
+	"\x14DeleteMetricsRequest\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\"\x17\n" +
+	"\x15DeleteMetricsResponse*L\n" +
 	"\tDirection\x12\x19\n" +
 	"\x15DIRECTION_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fDIRECTION_UP\x10\x01\x12\x12\n" +
@@ -3596,7 +3682,8 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0ePOINT_MARK_GAP\x10\x01\x12\x19\n" +
 	"\x15POINT_MARK_NON_FINITE\x10\x02\x12\x14\n" +
 	"\x10POINT_MARK_FIRST\x10\x03\x12\x14\n" +
-	"\x10POINT_MARK_RESET\x10\x042\x84\t\n" +
+	"\x10POINT_MARK_RESET\x10\x042\x99\n" +
+	"\n" +
 	"\x0eAnomalyService\x12\x83\x01\n" +
 	"\rListAnomalies\x12(.triflow.anomaly.v1.ListAnomaliesRequest\x1a).triflow.anomaly.v1.ListAnomaliesResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/anomalies\x12\x7f\n" +
 	"\n" +
@@ -3605,7 +3692,8 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0fReportAnomalies\x12*.triflow.anomaly.v1.ReportAnomaliesRequest\x1a+.triflow.anomaly.v1.ReportAnomaliesResponse\"\x04ب\x19\x02\x12z\n" +
 	"\vQuerySeries\x12&.triflow.anomaly.v1.QuerySeriesRequest\x1a'.triflow.anomaly.v1.QuerySeriesResponse\"\x1aب\x19\x03\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/series\x12~\n" +
 	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x1bب\x19\x01\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12\x83\x01\n" +
-	"\fChartMetrics\x12'.triflow.anomaly.v1.ChartMetricsRequest\x1a(.triflow.anomaly.v1.ChartMetricsResponse\" ب\x19\x01\x82\xd3\xe4\x93\x02\x16\x12\x14/api/v1/metric-chart\x12m\n" +
+	"\fChartMetrics\x12'.triflow.anomaly.v1.ChartMetricsRequest\x1a(.triflow.anomaly.v1.ChartMetricsResponse\" ب\x19\x01\x82\xd3\xe4\x93\x02\x16\x12\x14/api/v1/metric-chart\x12\x92\x01\n" +
+	"\rDeleteMetrics\x12(.triflow.anomaly.v1.DeleteMetricsRequest\x1a).triflow.anomaly.v1.DeleteMetricsResponse\",ب\x19\x01\x82\xd3\xe4\x93\x02\"* /api/v1/tenants/{tenant}/metrics\x12m\n" +
 	"\x0eReportProgress\x12).triflow.anomaly.v1.ReportProgressRequest\x1a*.triflow.anomaly.v1.ReportProgressResponse\"\x04ب\x19\x02\x12j\n" +
 	"\rReportBacklog\x12(.triflow.anomaly.v1.ReportBacklogRequest\x1a).triflow.anomaly.v1.ReportBacklogResponse\"\x04ب\x19\x02B\xd3\x01\n" +
 	"\x16com.triflow.anomaly.v1B\fAnomalyProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/anomaly/v1;anomalyv1\xa2\x02\x03TAX\xaa\x02\x12Triflow.Anomaly.V1\xca\x02\x12Triflow\\Anomaly\\V1\xe2\x02\x1eTriflow\\Anomaly\\V1\\GPBMetadata\xea\x02\x14Triflow::Anomaly::V1b\x06proto3"
@@ -3623,7 +3711,7 @@ func file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_anomaly_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(Direction)(0),                  // 0: triflow.anomaly.v1.Direction
 	(AnomalyKind)(0),                // 1: triflow.anomaly.v1.AnomalyKind
@@ -3669,25 +3757,27 @@ var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(*ChartMetricsResponse)(nil),    // 41: triflow.anomaly.v1.ChartMetricsResponse
 	(*ChartSeries)(nil),             // 42: triflow.anomaly.v1.ChartSeries
 	(*AnomalousPeriod)(nil),         // 43: triflow.anomaly.v1.AnomalousPeriod
-	nil,                             // 44: triflow.anomaly.v1.Series.LabelsEntry
-	nil,                             // 45: triflow.anomaly.v1.LocalizedCause.AttributesEntry
-	nil,                             // 46: triflow.anomaly.v1.AttributeCombination.AttributesEntry
-	nil,                             // 47: triflow.anomaly.v1.MetricStream.LabelsEntry
-	nil,                             // 48: triflow.anomaly.v1.MetricStream.ResourceEntry
-	nil,                             // 49: triflow.anomaly.v1.ChartSeries.LabelsEntry
-	(*timestamppb.Timestamp)(nil),   // 50: google.protobuf.Timestamp
-	(v1.Signal)(0),                  // 51: triflow.handoff.v1.Signal
-	(*durationpb.Duration)(nil),     // 52: google.protobuf.Duration
+	(*DeleteMetricsRequest)(nil),    // 44: triflow.anomaly.v1.DeleteMetricsRequest
+	(*DeleteMetricsResponse)(nil),   // 45: triflow.anomaly.v1.DeleteMetricsResponse
+	nil,                             // 46: triflow.anomaly.v1.Series.LabelsEntry
+	nil,                             // 47: triflow.anomaly.v1.LocalizedCause.AttributesEntry
+	nil,                             // 48: triflow.anomaly.v1.AttributeCombination.AttributesEntry
+	nil,                             // 49: triflow.anomaly.v1.MetricStream.LabelsEntry
+	nil,                             // 50: triflow.anomaly.v1.MetricStream.ResourceEntry
+	nil,                             // 51: triflow.anomaly.v1.ChartSeries.LabelsEntry
+	(*timestamppb.Timestamp)(nil),   // 52: google.protobuf.Timestamp
+	(v1.Signal)(0),                  // 53: triflow.handoff.v1.Signal
+	(*durationpb.Duration)(nil),     // 54: google.protobuf.Duration
 }
 var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
-	44, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
+	46, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
 	6,  // 1: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
 	0,  // 2: triflow.anomaly.v1.Anomaly.direction:type_name -> triflow.anomaly.v1.Direction
-	50, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
-	50, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
-	50, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
-	50, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
-	50, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
+	52, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
+	52, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
+	52, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
+	52, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
+	52, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
 	22, // 8: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
 	23, // 9: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
 	1,  // 10: triflow.anomaly.v1.Anomaly.kind:type_name -> triflow.anomaly.v1.AnomalyKind
@@ -3696,59 +3786,59 @@ var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
 	6,  // 13: triflow.anomaly.v1.Contribution.series:type_name -> triflow.anomaly.v1.Series
 	7,  // 14: triflow.anomaly.v1.GetAnomalyResponse.anomaly:type_name -> triflow.anomaly.v1.Anomaly
 	12, // 15: triflow.anomaly.v1.GetAnomalyResponse.points:type_name -> triflow.anomaly.v1.ChartPoint
-	50, // 16: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	52, // 16: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
 	13, // 17: triflow.anomaly.v1.ChartPoint.band:type_name -> triflow.anomaly.v1.Band
 	16, // 18: triflow.anomaly.v1.LocalizeAnomalyResponse.breakdowns:type_name -> triflow.anomaly.v1.Breakdown
 	2,  // 19: triflow.anomaly.v1.Breakdown.outcome:type_name -> triflow.anomaly.v1.LocalizationOutcome
 	17, // 20: triflow.anomaly.v1.Breakdown.causes:type_name -> triflow.anomaly.v1.LocalizedCause
-	45, // 21: triflow.anomaly.v1.LocalizedCause.attributes:type_name -> triflow.anomaly.v1.LocalizedCause.AttributesEntry
+	47, // 21: triflow.anomaly.v1.LocalizedCause.attributes:type_name -> triflow.anomaly.v1.LocalizedCause.AttributesEntry
 	18, // 22: triflow.anomaly.v1.LocalizedCause.ties:type_name -> triflow.anomaly.v1.AttributeCombination
-	46, // 23: triflow.anomaly.v1.AttributeCombination.attributes:type_name -> triflow.anomaly.v1.AttributeCombination.AttributesEntry
+	48, // 23: triflow.anomaly.v1.AttributeCombination.attributes:type_name -> triflow.anomaly.v1.AttributeCombination.AttributesEntry
 	7,  // 24: triflow.anomaly.v1.ReportAnomaliesRequest.anomalies:type_name -> triflow.anomaly.v1.Anomaly
 	20, // 25: triflow.anomaly.v1.ReportAnomaliesRequest.replaced:type_name -> triflow.anomaly.v1.AnomalySelector
 	1,  // 26: triflow.anomaly.v1.AnomalySelector.kind:type_name -> triflow.anomaly.v1.AnomalyKind
-	50, // 27: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
-	50, // 28: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
-	50, // 29: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
+	52, // 27: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
+	52, // 28: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
+	52, // 29: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
 	7,  // 30: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	50, // 31: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
-	50, // 32: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
+	52, // 31: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
+	52, // 32: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
 	6,  // 33: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
-	50, // 34: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
+	52, // 34: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
 	27, // 35: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
-	47, // 36: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
+	49, // 36: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
 	3,  // 37: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
 	4,  // 38: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
 	30, // 39: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
 	31, // 40: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
-	48, // 41: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
+	50, // 41: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
 	23, // 42: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
-	50, // 43: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
-	50, // 44: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
+	52, // 43: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
+	52, // 44: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
 	5,  // 45: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
-	50, // 46: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	50, // 47: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	52, // 46: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	52, // 47: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
 	29, // 48: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
-	51, // 49: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
-	50, // 50: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
-	50, // 51: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
+	53, // 49: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
+	52, // 50: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
+	52, // 51: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
 	35, // 52: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
-	50, // 53: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
-	50, // 54: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
-	50, // 55: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
+	52, // 53: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
+	52, // 54: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
+	52, // 55: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
 	38, // 56: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
-	51, // 57: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
-	50, // 58: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
-	50, // 59: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
-	50, // 60: triflow.anomaly.v1.ChartMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	50, // 61: triflow.anomaly.v1.ChartMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
-	52, // 62: triflow.anomaly.v1.ChartMetricsRequest.step:type_name -> google.protobuf.Duration
+	53, // 57: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
+	52, // 58: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
+	52, // 59: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
+	52, // 60: triflow.anomaly.v1.ChartMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	52, // 61: triflow.anomaly.v1.ChartMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	54, // 62: triflow.anomaly.v1.ChartMetricsRequest.step:type_name -> google.protobuf.Duration
 	42, // 63: triflow.anomaly.v1.ChartMetricsResponse.series:type_name -> triflow.anomaly.v1.ChartSeries
-	49, // 64: triflow.anomaly.v1.ChartSeries.labels:type_name -> triflow.anomaly.v1.ChartSeries.LabelsEntry
+	51, // 64: triflow.anomaly.v1.ChartSeries.labels:type_name -> triflow.anomaly.v1.ChartSeries.LabelsEntry
 	12, // 65: triflow.anomaly.v1.ChartSeries.points:type_name -> triflow.anomaly.v1.ChartPoint
 	43, // 66: triflow.anomaly.v1.ChartSeries.anomalies:type_name -> triflow.anomaly.v1.AnomalousPeriod
-	50, // 67: triflow.anomaly.v1.AnomalousPeriod.start_time:type_name -> google.protobuf.Timestamp
-	50, // 68: triflow.anomaly.v1.AnomalousPeriod.end_time:type_name -> google.protobuf.Timestamp
+	52, // 67: triflow.anomaly.v1.AnomalousPeriod.start_time:type_name -> google.protobuf.Timestamp
+	52, // 68: triflow.anomaly.v1.AnomalousPeriod.end_time:type_name -> google.protobuf.Timestamp
 	24, // 69: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
 	10, // 70: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
 	14, // 71: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:input_type -> triflow.anomaly.v1.LocalizeAnomalyRequest
@@ -3756,19 +3846,21 @@ var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
 	26, // 73: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
 	32, // 74: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
 	40, // 75: triflow.anomaly.v1.AnomalyService.ChartMetrics:input_type -> triflow.anomaly.v1.ChartMetricsRequest
-	34, // 76: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
-	37, // 77: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
-	25, // 78: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
-	11, // 79: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
-	15, // 80: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:output_type -> triflow.anomaly.v1.LocalizeAnomalyResponse
-	21, // 81: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
-	28, // 82: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
-	33, // 83: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
-	41, // 84: triflow.anomaly.v1.AnomalyService.ChartMetrics:output_type -> triflow.anomaly.v1.ChartMetricsResponse
-	36, // 85: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
-	39, // 86: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
-	78, // [78:87] is the sub-list for method output_type
-	69, // [69:78] is the sub-list for method input_type
+	44, // 76: triflow.anomaly.v1.AnomalyService.DeleteMetrics:input_type -> triflow.anomaly.v1.DeleteMetricsRequest
+	34, // 77: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
+	37, // 78: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
+	25, // 79: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
+	11, // 80: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
+	15, // 81: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:output_type -> triflow.anomaly.v1.LocalizeAnomalyResponse
+	21, // 82: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
+	28, // 83: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
+	33, // 84: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
+	41, // 85: triflow.anomaly.v1.AnomalyService.ChartMetrics:output_type -> triflow.anomaly.v1.ChartMetricsResponse
+	45, // 86: triflow.anomaly.v1.AnomalyService.DeleteMetrics:output_type -> triflow.anomaly.v1.DeleteMetricsResponse
+	36, // 87: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
+	39, // 88: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
+	79, // [79:89] is the sub-list for method output_type
+	69, // [69:79] is the sub-list for method input_type
 	69, // [69:69] is the sub-list for extension type_name
 	69, // [69:69] is the sub-list for extension extendee
 	0,  // [0:69] is the sub-list for field type_name
@@ -3789,7 +3881,7 @@ func file_triflow_anomaly_v1_anomaly_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_anomaly_proto_rawDesc), len(file_triflow_anomaly_v1_anomaly_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   44,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -28,6 +28,7 @@ const (
 	AnomalyService_QuerySeries_FullMethodName     = "/triflow.anomaly.v1.AnomalyService/QuerySeries"
 	AnomalyService_QueryMetrics_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/QueryMetrics"
 	AnomalyService_ChartMetrics_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/ChartMetrics"
+	AnomalyService_DeleteMetrics_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/DeleteMetrics"
 	AnomalyService_ReportProgress_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ReportProgress"
 	AnomalyService_ReportBacklog_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/ReportBacklog"
 )
@@ -60,6 +61,12 @@ type AnomalyServiceClient interface {
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
 	// returns the errors of SeriesService.QueryPrometheus.
 	ChartMetrics(ctx context.Context, in *ChartMetricsRequest, opts ...grpc.CallOption) (*ChartMetricsResponse, error)
+	// DeleteMetrics deletes all series of the caller's tenant from memory and disk, including the series
+	// derived from spans and logs. It also deletes their exemplars, anomalies and baselines, and resolves
+	// the firing alerts. The ledger is unaffected. Telemetry in flight is still stored, so call it again
+	// a minute after the tenant stops sending. Errors: INVALID_ARGUMENT without a tenant;
+	// PERMISSION_DENIED for another tenant; UNAVAILABLE after a partial deletion (retry).
+	DeleteMetrics(ctx context.Context, in *DeleteMetricsRequest, opts ...grpc.CallOption) (*DeleteMetricsResponse, error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(ctx context.Context, in *ReportProgressRequest, opts ...grpc.CallOption) (*ReportProgressResponse, error)
@@ -146,6 +153,16 @@ func (c *anomalyServiceClient) ChartMetrics(ctx context.Context, in *ChartMetric
 	return out, nil
 }
 
+func (c *anomalyServiceClient) DeleteMetrics(ctx context.Context, in *DeleteMetricsRequest, opts ...grpc.CallOption) (*DeleteMetricsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteMetricsResponse)
+	err := c.cc.Invoke(ctx, AnomalyService_DeleteMetrics_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *anomalyServiceClient) ReportProgress(ctx context.Context, in *ReportProgressRequest, opts ...grpc.CallOption) (*ReportProgressResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReportProgressResponse)
@@ -194,6 +211,12 @@ type AnomalyServiceServer interface {
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
 	// returns the errors of SeriesService.QueryPrometheus.
 	ChartMetrics(context.Context, *ChartMetricsRequest) (*ChartMetricsResponse, error)
+	// DeleteMetrics deletes all series of the caller's tenant from memory and disk, including the series
+	// derived from spans and logs. It also deletes their exemplars, anomalies and baselines, and resolves
+	// the firing alerts. The ledger is unaffected. Telemetry in flight is still stored, so call it again
+	// a minute after the tenant stops sending. Errors: INVALID_ARGUMENT without a tenant;
+	// PERMISSION_DENIED for another tenant; UNAVAILABLE after a partial deletion (retry).
+	DeleteMetrics(context.Context, *DeleteMetricsRequest) (*DeleteMetricsResponse, error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(context.Context, *ReportProgressRequest) (*ReportProgressResponse, error)
@@ -230,6 +253,9 @@ func (UnimplementedAnomalyServiceServer) QueryMetrics(context.Context, *QueryMet
 }
 func (UnimplementedAnomalyServiceServer) ChartMetrics(context.Context, *ChartMetricsRequest) (*ChartMetricsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ChartMetrics not implemented")
+}
+func (UnimplementedAnomalyServiceServer) DeleteMetrics(context.Context, *DeleteMetricsRequest) (*DeleteMetricsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteMetrics not implemented")
 }
 func (UnimplementedAnomalyServiceServer) ReportProgress(context.Context, *ReportProgressRequest) (*ReportProgressResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportProgress not implemented")
@@ -384,6 +410,24 @@ func _AnomalyService_ChartMetrics_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AnomalyService_DeleteMetrics_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteMetricsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnomalyServiceServer).DeleteMetrics(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AnomalyService_DeleteMetrics_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnomalyServiceServer).DeleteMetrics(ctx, req.(*DeleteMetricsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AnomalyService_ReportProgress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReportProgressRequest)
 	if err := dec(in); err != nil {
@@ -454,6 +498,10 @@ var AnomalyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ChartMetrics",
 			Handler:    _AnomalyService_ChartMetrics_Handler,
+		},
+		{
+			MethodName: "DeleteMetrics",
+			Handler:    _AnomalyService_DeleteMetrics_Handler,
 		},
 		{
 			MethodName: "ReportProgress",

@@ -448,8 +448,10 @@ type AddIncrementsRequest struct {
 	Summaries []*SummaryBlock `protobuf:"bytes,7,rep,name=summaries,proto3" json:"summaries,omitempty"`
 	// Deletes all earlier summaries of the tenant.
 	DeleteSummaries bool `protobuf:"varint,8,opt,name=delete_summaries,json=deleteSummaries,proto3" json:"delete_summaries,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Deletes all series and summaries of the tenant. The request must have no other content.
+	DeleteSeries  bool `protobuf:"varint,9,opt,name=delete_series,json=deleteSeries,proto3" json:"delete_series,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AddIncrementsRequest) Reset() {
@@ -527,6 +529,13 @@ func (x *AddIncrementsRequest) GetSummaries() []*SummaryBlock {
 func (x *AddIncrementsRequest) GetDeleteSummaries() bool {
 	if x != nil {
 		return x.DeleteSummaries
+	}
+	return false
+}
+
+func (x *AddIncrementsRequest) GetDeleteSeries() bool {
+	if x != nil {
+		return x.DeleteSeries
 	}
 	return false
 }
@@ -1166,7 +1175,7 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\n" +
 	"zero_count\x18\x02 \x01(\x01R\tzeroCount\x12%\n" +
 	"\x0ebucket_indexes\x18\x03 \x03(\x11R\rbucketIndexes\x12#\n" +
-	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\xc6\x02\n" +
+	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\xeb\x02\n" +
 	"\x14AddIncrementsRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x128\n" +
@@ -1174,7 +1183,8 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x06blocks\x18\x06 \x03(\fR\x06blocks\x127\n" +
 	"\brelabels\x18\x04 \x03(\v2\x1b.triflow.anomaly.v1.RelabelR\brelabels\x12>\n" +
 	"\tsummaries\x18\a \x03(\v2 .triflow.anomaly.v1.SummaryBlockR\tsummaries\x12)\n" +
-	"\x10delete_summaries\x18\b \x01(\bR\x0fdeleteSummariesJ\x04\b\x03\x10\x04\"X\n" +
+	"\x10delete_summaries\x18\b \x01(\bR\x0fdeleteSummaries\x12#\n" +
+	"\rdelete_series\x18\t \x01(\bR\fdeleteSeriesJ\x04\b\x03\x10\x04\"X\n" +
 	"\fSummaryBlock\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x03R\tpartition\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\x03R\x06window\x12\x12\n" +

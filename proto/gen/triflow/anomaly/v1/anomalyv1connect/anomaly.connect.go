@@ -55,6 +55,9 @@ const (
 	// AnomalyServiceChartMetricsProcedure is the fully-qualified name of the AnomalyService's
 	// ChartMetrics RPC.
 	AnomalyServiceChartMetricsProcedure = "/triflow.anomaly.v1.AnomalyService/ChartMetrics"
+	// AnomalyServiceDeleteMetricsProcedure is the fully-qualified name of the AnomalyService's
+	// DeleteMetrics RPC.
+	AnomalyServiceDeleteMetricsProcedure = "/triflow.anomaly.v1.AnomalyService/DeleteMetrics"
 	// AnomalyServiceReportProgressProcedure is the fully-qualified name of the AnomalyService's
 	// ReportProgress RPC.
 	AnomalyServiceReportProgressProcedure = "/triflow.anomaly.v1.AnomalyService/ReportProgress"
@@ -87,6 +90,12 @@ type AnomalyServiceClient interface {
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
 	// returns the errors of SeriesService.QueryPrometheus.
 	ChartMetrics(context.Context, *connect.Request[v1.ChartMetricsRequest]) (*connect.Response[v1.ChartMetricsResponse], error)
+	// DeleteMetrics deletes all series of the caller's tenant from memory and disk, including the series
+	// derived from spans and logs. It also deletes their exemplars, anomalies and baselines, and resolves
+	// the firing alerts. The ledger is unaffected. Telemetry in flight is still stored, so call it again
+	// a minute after the tenant stops sending. Errors: INVALID_ARGUMENT without a tenant;
+	// PERMISSION_DENIED for another tenant; UNAVAILABLE after a partial deletion (retry).
+	DeleteMetrics(context.Context, *connect.Request[v1.DeleteMetricsRequest]) (*connect.Response[v1.DeleteMetricsResponse], error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error)
@@ -148,6 +157,12 @@ func NewAnomalyServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(anomalyServiceMethods.ByName("ChartMetrics")),
 			connect.WithClientOptions(opts...),
 		),
+		deleteMetrics: connect.NewClient[v1.DeleteMetricsRequest, v1.DeleteMetricsResponse](
+			httpClient,
+			baseURL+AnomalyServiceDeleteMetricsProcedure,
+			connect.WithSchema(anomalyServiceMethods.ByName("DeleteMetrics")),
+			connect.WithClientOptions(opts...),
+		),
 		reportProgress: connect.NewClient[v1.ReportProgressRequest, v1.ReportProgressResponse](
 			httpClient,
 			baseURL+AnomalyServiceReportProgressProcedure,
@@ -172,6 +187,7 @@ type anomalyServiceClient struct {
 	querySeries     *connect.Client[v1.QuerySeriesRequest, v1.QuerySeriesResponse]
 	queryMetrics    *connect.Client[v1.QueryMetricsRequest, v1.QueryMetricsResponse]
 	chartMetrics    *connect.Client[v1.ChartMetricsRequest, v1.ChartMetricsResponse]
+	deleteMetrics   *connect.Client[v1.DeleteMetricsRequest, v1.DeleteMetricsResponse]
 	reportProgress  *connect.Client[v1.ReportProgressRequest, v1.ReportProgressResponse]
 	reportBacklog   *connect.Client[v1.ReportBacklogRequest, v1.ReportBacklogResponse]
 }
@@ -211,6 +227,11 @@ func (c *anomalyServiceClient) ChartMetrics(ctx context.Context, req *connect.Re
 	return c.chartMetrics.CallUnary(ctx, req)
 }
 
+// DeleteMetrics calls triflow.anomaly.v1.AnomalyService.DeleteMetrics.
+func (c *anomalyServiceClient) DeleteMetrics(ctx context.Context, req *connect.Request[v1.DeleteMetricsRequest]) (*connect.Response[v1.DeleteMetricsResponse], error) {
+	return c.deleteMetrics.CallUnary(ctx, req)
+}
+
 // ReportProgress calls triflow.anomaly.v1.AnomalyService.ReportProgress.
 func (c *anomalyServiceClient) ReportProgress(ctx context.Context, req *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error) {
 	return c.reportProgress.CallUnary(ctx, req)
@@ -245,6 +266,12 @@ type AnomalyServiceHandler interface {
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
 	// returns the errors of SeriesService.QueryPrometheus.
 	ChartMetrics(context.Context, *connect.Request[v1.ChartMetricsRequest]) (*connect.Response[v1.ChartMetricsResponse], error)
+	// DeleteMetrics deletes all series of the caller's tenant from memory and disk, including the series
+	// derived from spans and logs. It also deletes their exemplars, anomalies and baselines, and resolves
+	// the firing alerts. The ledger is unaffected. Telemetry in flight is still stored, so call it again
+	// a minute after the tenant stops sending. Errors: INVALID_ARGUMENT without a tenant;
+	// PERMISSION_DENIED for another tenant; UNAVAILABLE after a partial deletion (retry).
+	DeleteMetrics(context.Context, *connect.Request[v1.DeleteMetricsRequest]) (*connect.Response[v1.DeleteMetricsResponse], error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error)
@@ -302,6 +329,12 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 		connect.WithSchema(anomalyServiceMethods.ByName("ChartMetrics")),
 		connect.WithHandlerOptions(opts...),
 	)
+	anomalyServiceDeleteMetricsHandler := connect.NewUnaryHandler(
+		AnomalyServiceDeleteMetricsProcedure,
+		svc.DeleteMetrics,
+		connect.WithSchema(anomalyServiceMethods.ByName("DeleteMetrics")),
+		connect.WithHandlerOptions(opts...),
+	)
 	anomalyServiceReportProgressHandler := connect.NewUnaryHandler(
 		AnomalyServiceReportProgressProcedure,
 		svc.ReportProgress,
@@ -330,6 +363,8 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 			anomalyServiceQueryMetricsHandler.ServeHTTP(w, r)
 		case AnomalyServiceChartMetricsProcedure:
 			anomalyServiceChartMetricsHandler.ServeHTTP(w, r)
+		case AnomalyServiceDeleteMetricsProcedure:
+			anomalyServiceDeleteMetricsHandler.ServeHTTP(w, r)
 		case AnomalyServiceReportProgressProcedure:
 			anomalyServiceReportProgressHandler.ServeHTTP(w, r)
 		case AnomalyServiceReportBacklogProcedure:
@@ -369,6 +404,10 @@ func (UnimplementedAnomalyServiceHandler) QueryMetrics(context.Context, *connect
 
 func (UnimplementedAnomalyServiceHandler) ChartMetrics(context.Context, *connect.Request[v1.ChartMetricsRequest]) (*connect.Response[v1.ChartMetricsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ChartMetrics is not implemented"))
+}
+
+func (UnimplementedAnomalyServiceHandler) DeleteMetrics(context.Context, *connect.Request[v1.DeleteMetricsRequest]) (*connect.Response[v1.DeleteMetricsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.DeleteMetrics is not implemented"))
 }
 
 func (UnimplementedAnomalyServiceHandler) ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error) {
