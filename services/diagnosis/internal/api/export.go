@@ -66,6 +66,9 @@ func (srv *server) DeleteEvidence(ctx context.Context, _ *diagnosisv1.DeleteEvid
 	if err := srv.Store.Redact(tenant.FromContext(ctx)); err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
+	if err := srv.Store.Purge(ctx); err != nil {
+		return nil, status.Error(codes.Internal, err.Error())
+	}
 	return &diagnosisv1.DeleteEvidenceResponse{}, nil
 }
 
