@@ -370,6 +370,80 @@ func (x *TestReceiversResponse) GetReceivers() []*Receiver {
 	return nil
 }
 
+// PurgeNotificationsRequest is empty.
+type PurgeNotificationsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeNotificationsRequest) Reset() {
+	*x = PurgeNotificationsRequest{}
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeNotificationsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeNotificationsRequest) ProtoMessage() {}
+
+func (x *PurgeNotificationsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeNotificationsRequest.ProtoReflect.Descriptor instead.
+func (*PurgeNotificationsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_notification_proto_rawDescGZIP(), []int{6}
+}
+
+// PurgeNotificationsResponse is empty.
+type PurgeNotificationsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeNotificationsResponse) Reset() {
+	*x = PurgeNotificationsResponse{}
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeNotificationsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeNotificationsResponse) ProtoMessage() {}
+
+func (x *PurgeNotificationsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeNotificationsResponse.ProtoReflect.Descriptor instead.
+func (*PurgeNotificationsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_notification_proto_rawDescGZIP(), []int{7}
+}
+
 var File_triflow_remediation_v1_notification_proto protoreflect.FileDescriptor
 
 const file_triflow_remediation_v1_notification_proto_rawDesc = "" +
@@ -395,9 +469,12 @@ const file_triflow_remediation_v1_notification_proto_rawDesc = "" +
 	"\x15unrouted_incident_ids\x18\x02 \x03(\tR\x13unroutedIncidentIds\"\x16\n" +
 	"\x14TestReceiversRequest\"W\n" +
 	"\x15TestReceiversResponse\x12>\n" +
-	"\treceivers\x18\x01 \x03(\v2 .triflow.remediation.v1.ReceiverR\treceivers2\xcb\x02\n" +
+	"\treceivers\x18\x01 \x03(\v2 .triflow.remediation.v1.ReceiverR\treceivers\"\x1b\n" +
+	"\x19PurgeNotificationsRequest\"\x1c\n" +
+	"\x1aPurgeNotificationsResponse2\xcf\x03\n" +
 	"\x13NotificationService\x12\x99\x01\n" +
-	"\rListReceivers\x12,.triflow.remediation.v1.ListReceiversRequest\x1a-.triflow.remediation.v1.ListReceiversResponse\"+ب\x19\x01\x82\xd3\xe4\x93\x02!\x12\x1f/api/v1/notifications/receivers\x12\x97\x01\n" +
+	"\rListReceivers\x12,.triflow.remediation.v1.ListReceiversRequest\x1a-.triflow.remediation.v1.ListReceiversResponse\"+ب\x19\x01\x82\xd3\xe4\x93\x02!\x12\x1f/api/v1/notifications/receivers\x12\x81\x01\n" +
+	"\x12PurgeNotifications\x121.triflow.remediation.v1.PurgeNotificationsRequest\x1a2.triflow.remediation.v1.PurgeNotificationsResponse\"\x04ب\x19\x02\x12\x97\x01\n" +
 	"\rTestReceivers\x12,.triflow.remediation.v1.TestReceiversRequest\x1a-.triflow.remediation.v1.TestReceiversResponse\")ب\x19\x01\x82\xd3\xe4\x93\x02\x1f:\x01*\"\x1a/api/v1/notifications:testB\xf4\x01\n" +
 	"\x1acom.triflow.remediation.v1B\x11NotificationProtoP\x01ZIgithub.com/triflow/triflow/proto/gen/triflow/remediation/v1;remediationv1\xa2\x02\x03TRX\xaa\x02\x16Triflow.Remediation.V1\xca\x02\x16Triflow\\Remediation\\V1\xe2\x02\"Triflow\\Remediation\\V1\\GPBMetadata\xea\x02\x18Triflow::Remediation::V1b\x06proto3"
 
@@ -413,27 +490,31 @@ func file_triflow_remediation_v1_notification_proto_rawDescGZIP() []byte {
 	return file_triflow_remediation_v1_notification_proto_rawDescData
 }
 
-var file_triflow_remediation_v1_notification_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_triflow_remediation_v1_notification_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_triflow_remediation_v1_notification_proto_goTypes = []any{
-	(*Receiver)(nil),              // 0: triflow.remediation.v1.Receiver
-	(*UnmatchedGroup)(nil),        // 1: triflow.remediation.v1.UnmatchedGroup
-	(*ListReceiversRequest)(nil),  // 2: triflow.remediation.v1.ListReceiversRequest
-	(*ListReceiversResponse)(nil), // 3: triflow.remediation.v1.ListReceiversResponse
-	(*TestReceiversRequest)(nil),  // 4: triflow.remediation.v1.TestReceiversRequest
-	(*TestReceiversResponse)(nil), // 5: triflow.remediation.v1.TestReceiversResponse
-	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
+	(*Receiver)(nil),                   // 0: triflow.remediation.v1.Receiver
+	(*UnmatchedGroup)(nil),             // 1: triflow.remediation.v1.UnmatchedGroup
+	(*ListReceiversRequest)(nil),       // 2: triflow.remediation.v1.ListReceiversRequest
+	(*ListReceiversResponse)(nil),      // 3: triflow.remediation.v1.ListReceiversResponse
+	(*TestReceiversRequest)(nil),       // 4: triflow.remediation.v1.TestReceiversRequest
+	(*TestReceiversResponse)(nil),      // 5: triflow.remediation.v1.TestReceiversResponse
+	(*PurgeNotificationsRequest)(nil),  // 6: triflow.remediation.v1.PurgeNotificationsRequest
+	(*PurgeNotificationsResponse)(nil), // 7: triflow.remediation.v1.PurgeNotificationsResponse
+	(*timestamppb.Timestamp)(nil),      // 8: google.protobuf.Timestamp
 }
 var file_triflow_remediation_v1_notification_proto_depIdxs = []int32{
-	6, // 0: triflow.remediation.v1.Receiver.last_success_time:type_name -> google.protobuf.Timestamp
+	8, // 0: triflow.remediation.v1.Receiver.last_success_time:type_name -> google.protobuf.Timestamp
 	1, // 1: triflow.remediation.v1.Receiver.unmatched_groups:type_name -> triflow.remediation.v1.UnmatchedGroup
 	0, // 2: triflow.remediation.v1.ListReceiversResponse.receivers:type_name -> triflow.remediation.v1.Receiver
 	0, // 3: triflow.remediation.v1.TestReceiversResponse.receivers:type_name -> triflow.remediation.v1.Receiver
 	2, // 4: triflow.remediation.v1.NotificationService.ListReceivers:input_type -> triflow.remediation.v1.ListReceiversRequest
-	4, // 5: triflow.remediation.v1.NotificationService.TestReceivers:input_type -> triflow.remediation.v1.TestReceiversRequest
-	3, // 6: triflow.remediation.v1.NotificationService.ListReceivers:output_type -> triflow.remediation.v1.ListReceiversResponse
-	5, // 7: triflow.remediation.v1.NotificationService.TestReceivers:output_type -> triflow.remediation.v1.TestReceiversResponse
-	6, // [6:8] is the sub-list for method output_type
-	4, // [4:6] is the sub-list for method input_type
+	6, // 5: triflow.remediation.v1.NotificationService.PurgeNotifications:input_type -> triflow.remediation.v1.PurgeNotificationsRequest
+	4, // 6: triflow.remediation.v1.NotificationService.TestReceivers:input_type -> triflow.remediation.v1.TestReceiversRequest
+	3, // 7: triflow.remediation.v1.NotificationService.ListReceivers:output_type -> triflow.remediation.v1.ListReceiversResponse
+	7, // 8: triflow.remediation.v1.NotificationService.PurgeNotifications:output_type -> triflow.remediation.v1.PurgeNotificationsResponse
+	5, // 9: triflow.remediation.v1.NotificationService.TestReceivers:output_type -> triflow.remediation.v1.TestReceiversResponse
+	7, // [7:10] is the sub-list for method output_type
+	4, // [4:7] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name
 	4, // [4:4] is the sub-list for extension extendee
 	0, // [0:4] is the sub-list for field type_name
@@ -450,7 +531,7 @@ func file_triflow_remediation_v1_notification_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_remediation_v1_notification_proto_rawDesc), len(file_triflow_remediation_v1_notification_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

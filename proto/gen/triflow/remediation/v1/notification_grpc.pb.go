@@ -19,8 +19,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	NotificationService_ListReceivers_FullMethodName = "/triflow.remediation.v1.NotificationService/ListReceivers"
-	NotificationService_TestReceivers_FullMethodName = "/triflow.remediation.v1.NotificationService/TestReceivers"
+	NotificationService_ListReceivers_FullMethodName      = "/triflow.remediation.v1.NotificationService/ListReceivers"
+	NotificationService_PurgeNotifications_FullMethodName = "/triflow.remediation.v1.NotificationService/PurgeNotifications"
+	NotificationService_TestReceivers_FullMethodName      = "/triflow.remediation.v1.NotificationService/TestReceivers"
 )
 
 // NotificationServiceClient is the client API for NotificationService service.
@@ -31,6 +32,9 @@ const (
 type NotificationServiceClient interface {
 	// ListReceivers returns the receivers with their delivery status.
 	ListReceivers(ctx context.Context, in *ListReceiversRequest, opts ...grpc.CallOption) (*ListReceiversResponse, error)
+	// PurgeNotifications removes the text that the delivered notifications of the caller's tenant quote
+	// from disk. The gateway calls it after a deletion of telemetry.
+	PurgeNotifications(ctx context.Context, in *PurgeNotificationsRequest, opts ...grpc.CallOption) (*PurgeNotificationsResponse, error)
 	// TestReceivers sends a test notification to each receiver, without retries. For PagerDuty, it only
 	// lists incidents. Errors:
 	// FAILED_PRECONDITION if there are no receivers.
@@ -55,6 +59,16 @@ func (c *notificationServiceClient) ListReceivers(ctx context.Context, in *ListR
 	return out, nil
 }
 
+func (c *notificationServiceClient) PurgeNotifications(ctx context.Context, in *PurgeNotificationsRequest, opts ...grpc.CallOption) (*PurgeNotificationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PurgeNotificationsResponse)
+	err := c.cc.Invoke(ctx, NotificationService_PurgeNotifications_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *notificationServiceClient) TestReceivers(ctx context.Context, in *TestReceiversRequest, opts ...grpc.CallOption) (*TestReceiversResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(TestReceiversResponse)
@@ -73,6 +87,9 @@ func (c *notificationServiceClient) TestReceivers(ctx context.Context, in *TestR
 type NotificationServiceServer interface {
 	// ListReceivers returns the receivers with their delivery status.
 	ListReceivers(context.Context, *ListReceiversRequest) (*ListReceiversResponse, error)
+	// PurgeNotifications removes the text that the delivered notifications of the caller's tenant quote
+	// from disk. The gateway calls it after a deletion of telemetry.
+	PurgeNotifications(context.Context, *PurgeNotificationsRequest) (*PurgeNotificationsResponse, error)
 	// TestReceivers sends a test notification to each receiver, without retries. For PagerDuty, it only
 	// lists incidents. Errors:
 	// FAILED_PRECONDITION if there are no receivers.
@@ -89,6 +106,9 @@ type UnimplementedNotificationServiceServer struct{}
 
 func (UnimplementedNotificationServiceServer) ListReceivers(context.Context, *ListReceiversRequest) (*ListReceiversResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListReceivers not implemented")
+}
+func (UnimplementedNotificationServiceServer) PurgeNotifications(context.Context, *PurgeNotificationsRequest) (*PurgeNotificationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PurgeNotifications not implemented")
 }
 func (UnimplementedNotificationServiceServer) TestReceivers(context.Context, *TestReceiversRequest) (*TestReceiversResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TestReceivers not implemented")
@@ -132,6 +152,24 @@ func _NotificationService_ListReceivers_Handler(srv interface{}, ctx context.Con
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NotificationService_PurgeNotifications_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PurgeNotificationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NotificationServiceServer).PurgeNotifications(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NotificationService_PurgeNotifications_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NotificationServiceServer).PurgeNotifications(ctx, req.(*PurgeNotificationsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _NotificationService_TestReceivers_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(TestReceiversRequest)
 	if err := dec(in); err != nil {
@@ -160,6 +198,10 @@ var NotificationService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListReceivers",
 			Handler:    _NotificationService_ListReceivers_Handler,
+		},
+		{
+			MethodName: "PurgeNotifications",
+			Handler:    _NotificationService_PurgeNotifications_Handler,
 		},
 		{
 			MethodName: "TestReceivers",

@@ -36,6 +36,9 @@ const (
 	// NotificationServiceListReceiversProcedure is the fully-qualified name of the
 	// NotificationService's ListReceivers RPC.
 	NotificationServiceListReceiversProcedure = "/triflow.remediation.v1.NotificationService/ListReceivers"
+	// NotificationServicePurgeNotificationsProcedure is the fully-qualified name of the
+	// NotificationService's PurgeNotifications RPC.
+	NotificationServicePurgeNotificationsProcedure = "/triflow.remediation.v1.NotificationService/PurgeNotifications"
 	// NotificationServiceTestReceiversProcedure is the fully-qualified name of the
 	// NotificationService's TestReceivers RPC.
 	NotificationServiceTestReceiversProcedure = "/triflow.remediation.v1.NotificationService/TestReceivers"
@@ -45,6 +48,9 @@ const (
 type NotificationServiceClient interface {
 	// ListReceivers returns the receivers with their delivery status.
 	ListReceivers(context.Context, *connect.Request[v1.ListReceiversRequest]) (*connect.Response[v1.ListReceiversResponse], error)
+	// PurgeNotifications removes the text that the delivered notifications of the caller's tenant quote
+	// from disk. The gateway calls it after a deletion of telemetry.
+	PurgeNotifications(context.Context, *connect.Request[v1.PurgeNotificationsRequest]) (*connect.Response[v1.PurgeNotificationsResponse], error)
 	// TestReceivers sends a test notification to each receiver, without retries. For PagerDuty, it only
 	// lists incidents. Errors:
 	// FAILED_PRECONDITION if there are no receivers.
@@ -68,6 +74,12 @@ func NewNotificationServiceClient(httpClient connect.HTTPClient, baseURL string,
 			connect.WithSchema(notificationServiceMethods.ByName("ListReceivers")),
 			connect.WithClientOptions(opts...),
 		),
+		purgeNotifications: connect.NewClient[v1.PurgeNotificationsRequest, v1.PurgeNotificationsResponse](
+			httpClient,
+			baseURL+NotificationServicePurgeNotificationsProcedure,
+			connect.WithSchema(notificationServiceMethods.ByName("PurgeNotifications")),
+			connect.WithClientOptions(opts...),
+		),
 		testReceivers: connect.NewClient[v1.TestReceiversRequest, v1.TestReceiversResponse](
 			httpClient,
 			baseURL+NotificationServiceTestReceiversProcedure,
@@ -79,13 +91,19 @@ func NewNotificationServiceClient(httpClient connect.HTTPClient, baseURL string,
 
 // notificationServiceClient implements NotificationServiceClient.
 type notificationServiceClient struct {
-	listReceivers *connect.Client[v1.ListReceiversRequest, v1.ListReceiversResponse]
-	testReceivers *connect.Client[v1.TestReceiversRequest, v1.TestReceiversResponse]
+	listReceivers      *connect.Client[v1.ListReceiversRequest, v1.ListReceiversResponse]
+	purgeNotifications *connect.Client[v1.PurgeNotificationsRequest, v1.PurgeNotificationsResponse]
+	testReceivers      *connect.Client[v1.TestReceiversRequest, v1.TestReceiversResponse]
 }
 
 // ListReceivers calls triflow.remediation.v1.NotificationService.ListReceivers.
 func (c *notificationServiceClient) ListReceivers(ctx context.Context, req *connect.Request[v1.ListReceiversRequest]) (*connect.Response[v1.ListReceiversResponse], error) {
 	return c.listReceivers.CallUnary(ctx, req)
+}
+
+// PurgeNotifications calls triflow.remediation.v1.NotificationService.PurgeNotifications.
+func (c *notificationServiceClient) PurgeNotifications(ctx context.Context, req *connect.Request[v1.PurgeNotificationsRequest]) (*connect.Response[v1.PurgeNotificationsResponse], error) {
+	return c.purgeNotifications.CallUnary(ctx, req)
 }
 
 // TestReceivers calls triflow.remediation.v1.NotificationService.TestReceivers.
@@ -98,6 +116,9 @@ func (c *notificationServiceClient) TestReceivers(ctx context.Context, req *conn
 type NotificationServiceHandler interface {
 	// ListReceivers returns the receivers with their delivery status.
 	ListReceivers(context.Context, *connect.Request[v1.ListReceiversRequest]) (*connect.Response[v1.ListReceiversResponse], error)
+	// PurgeNotifications removes the text that the delivered notifications of the caller's tenant quote
+	// from disk. The gateway calls it after a deletion of telemetry.
+	PurgeNotifications(context.Context, *connect.Request[v1.PurgeNotificationsRequest]) (*connect.Response[v1.PurgeNotificationsResponse], error)
 	// TestReceivers sends a test notification to each receiver, without retries. For PagerDuty, it only
 	// lists incidents. Errors:
 	// FAILED_PRECONDITION if there are no receivers.
@@ -117,6 +138,12 @@ func NewNotificationServiceHandler(svc NotificationServiceHandler, opts ...conne
 		connect.WithSchema(notificationServiceMethods.ByName("ListReceivers")),
 		connect.WithHandlerOptions(opts...),
 	)
+	notificationServicePurgeNotificationsHandler := connect.NewUnaryHandler(
+		NotificationServicePurgeNotificationsProcedure,
+		svc.PurgeNotifications,
+		connect.WithSchema(notificationServiceMethods.ByName("PurgeNotifications")),
+		connect.WithHandlerOptions(opts...),
+	)
 	notificationServiceTestReceiversHandler := connect.NewUnaryHandler(
 		NotificationServiceTestReceiversProcedure,
 		svc.TestReceivers,
@@ -127,6 +154,8 @@ func NewNotificationServiceHandler(svc NotificationServiceHandler, opts ...conne
 		switch r.URL.Path {
 		case NotificationServiceListReceiversProcedure:
 			notificationServiceListReceiversHandler.ServeHTTP(w, r)
+		case NotificationServicePurgeNotificationsProcedure:
+			notificationServicePurgeNotificationsHandler.ServeHTTP(w, r)
 		case NotificationServiceTestReceiversProcedure:
 			notificationServiceTestReceiversHandler.ServeHTTP(w, r)
 		default:
@@ -140,6 +169,10 @@ type UnimplementedNotificationServiceHandler struct{}
 
 func (UnimplementedNotificationServiceHandler) ListReceivers(context.Context, *connect.Request[v1.ListReceiversRequest]) (*connect.Response[v1.ListReceiversResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.remediation.v1.NotificationService.ListReceivers is not implemented"))
+}
+
+func (UnimplementedNotificationServiceHandler) PurgeNotifications(context.Context, *connect.Request[v1.PurgeNotificationsRequest]) (*connect.Response[v1.PurgeNotificationsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.remediation.v1.NotificationService.PurgeNotifications is not implemented"))
 }
 
 func (UnimplementedNotificationServiceHandler) TestReceivers(context.Context, *connect.Request[v1.TestReceiversRequest]) (*connect.Response[v1.TestReceiversResponse], error) {

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/remediation/v1/notification.proto.
  */
 export const file_triflow_remediation_v1_notification: GenFile = /*@__PURE__*/
-  fileDesc("Cil0cmlmbG93L3JlbWVkaWF0aW9uL3YxL25vdGlmaWNhdGlvbi5wcm90bxIWdHJpZmxvdy5yZW1lZGlhdGlvbi52MSLzAQoIUmVjZWl2ZXISDAoEbmFtZRgBIAEoCRIMCgRraW5kGAIgASgJEg8KB3BlbmRpbmcYAyABKAUSNQoRbGFzdF9zdWNjZXNzX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWVycm9yGAUgASgJEhAKCHNlbGVjdG9yGAYgASgJEkAKEHVubWF0Y2hlZF9ncm91cHMYByADKAsyJi50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlVubWF0Y2hlZEdyb3VwEiAKGHVuZGVsaXZlcmVkX2luY2lkZW50X2lkcxgIIAMoCSJDCg5Vbm1hdGNoZWRHcm91cBILCgNrZXkYASABKAkSEAoIYWxlcnRfaWQYAiABKAkSEgoKYWxlcnRfbmFtZRgDIAEoCSIWChRMaXN0UmVjZWl2ZXJzUmVxdWVzdCJrChVMaXN0UmVjZWl2ZXJzUmVzcG9uc2USMwoJcmVjZWl2ZXJzGAEgAygLMiAudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZWNlaXZlchIdChV1bnJvdXRlZF9pbmNpZGVudF9pZHMYAiADKAkiFgoUVGVzdFJlY2VpdmVyc1JlcXVlc3QiTAoVVGVzdFJlY2VpdmVyc1Jlc3BvbnNlEjMKCXJlY2VpdmVycxgBIAMoCzIgLnRyaWZsb3cucmVtZWRpYXRpb24udjEuUmVjZWl2ZXIyywIKE05vdGlmaWNhdGlvblNlcnZpY2USmQEKDUxpc3RSZWNlaXZlcnMSLC50cmlmbG93LnJlbWVkaWF0aW9uLnYxLkxpc3RSZWNlaXZlcnNSZXF1ZXN0Gi0udHJpZmxvdy5yZW1lZGlhdGlvbi52MS5MaXN0UmVjZWl2ZXJzUmVzcG9uc2UiK9ioGQGC0+STAiESHy9hcGkvdjEvbm90aWZpY2F0aW9ucy9yZWNlaXZlcnMSlwEKDVRlc3RSZWNlaXZlcnMSLC50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlRlc3RSZWNlaXZlcnNSZXF1ZXN0Gi0udHJpZmxvdy5yZW1lZGlhdGlvbi52MS5UZXN0UmVjZWl2ZXJzUmVzcG9uc2UiKdioGQGC0+STAh86ASoiGi9hcGkvdjEvbm90aWZpY2F0aW9uczp0ZXN0QvQBChpjb20udHJpZmxvdy5yZW1lZGlhdGlvbi52MUIRTm90aWZpY2F0aW9uUHJvdG9QAVpJZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvcmVtZWRpYXRpb24vdjE7cmVtZWRpYXRpb252MaICA1RSWKoCFlRyaWZsb3cuUmVtZWRpYXRpb24uVjHKAhZUcmlmbG93XFJlbWVkaWF0aW9uXFYx4gIiVHJpZmxvd1xSZW1lZGlhdGlvblxWMVxHUEJNZXRhZGF0YeoCGFRyaWZsb3c6OlJlbWVkaWF0aW9uOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_api_v1_stability]);
+  fileDesc("Cil0cmlmbG93L3JlbWVkaWF0aW9uL3YxL25vdGlmaWNhdGlvbi5wcm90bxIWdHJpZmxvdy5yZW1lZGlhdGlvbi52MSLzAQoIUmVjZWl2ZXISDAoEbmFtZRgBIAEoCRIMCgRraW5kGAIgASgJEg8KB3BlbmRpbmcYAyABKAUSNQoRbGFzdF9zdWNjZXNzX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWVycm9yGAUgASgJEhAKCHNlbGVjdG9yGAYgASgJEkAKEHVubWF0Y2hlZF9ncm91cHMYByADKAsyJi50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlVubWF0Y2hlZEdyb3VwEiAKGHVuZGVsaXZlcmVkX2luY2lkZW50X2lkcxgIIAMoCSJDCg5Vbm1hdGNoZWRHcm91cBILCgNrZXkYASABKAkSEAoIYWxlcnRfaWQYAiABKAkSEgoKYWxlcnRfbmFtZRgDIAEoCSIWChRMaXN0UmVjZWl2ZXJzUmVxdWVzdCJrChVMaXN0UmVjZWl2ZXJzUmVzcG9uc2USMwoJcmVjZWl2ZXJzGAEgAygLMiAudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZWNlaXZlchIdChV1bnJvdXRlZF9pbmNpZGVudF9pZHMYAiADKAkiFgoUVGVzdFJlY2VpdmVyc1JlcXVlc3QiTAoVVGVzdFJlY2VpdmVyc1Jlc3BvbnNlEjMKCXJlY2VpdmVycxgBIAMoCzIgLnRyaWZsb3cucmVtZWRpYXRpb24udjEuUmVjZWl2ZXIiGwoZUHVyZ2VOb3RpZmljYXRpb25zUmVxdWVzdCIcChpQdXJnZU5vdGlmaWNhdGlvbnNSZXNwb25zZTLPAwoTTm90aWZpY2F0aW9uU2VydmljZRKZAQoNTGlzdFJlY2VpdmVycxIsLnRyaWZsb3cucmVtZWRpYXRpb24udjEuTGlzdFJlY2VpdmVyc1JlcXVlc3QaLS50cmlmbG93LnJlbWVkaWF0aW9uLnYxLkxpc3RSZWNlaXZlcnNSZXNwb25zZSIr2KgZAYLT5JMCIRIfL2FwaS92MS9ub3RpZmljYXRpb25zL3JlY2VpdmVycxKBAQoSUHVyZ2VOb3RpZmljYXRpb25zEjEudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5QdXJnZU5vdGlmaWNhdGlvbnNSZXF1ZXN0GjIudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5QdXJnZU5vdGlmaWNhdGlvbnNSZXNwb25zZSIE2KgZAhKXAQoNVGVzdFJlY2VpdmVycxIsLnRyaWZsb3cucmVtZWRpYXRpb24udjEuVGVzdFJlY2VpdmVyc1JlcXVlc3QaLS50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlRlc3RSZWNlaXZlcnNSZXNwb25zZSIp2KgZAYLT5JMCHzoBKiIaL2FwaS92MS9ub3RpZmljYXRpb25zOnRlc3RC9AEKGmNvbS50cmlmbG93LnJlbWVkaWF0aW9uLnYxQhFOb3RpZmljYXRpb25Qcm90b1ABWklnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9yZW1lZGlhdGlvbi92MTtyZW1lZGlhdGlvbnYxogIDVFJYqgIWVHJpZmxvdy5SZW1lZGlhdGlvbi5WMcoCFlRyaWZsb3dcUmVtZWRpYXRpb25cVjHiAiJUcmlmbG93XFJlbWVkaWF0aW9uXFYxXEdQQk1ldGFkYXRh6gIYVHJpZmxvdzo6UmVtZWRpYXRpb246OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_api_v1_stability]);
 
 /**
  * Receiver is a destination of notifications.
@@ -195,6 +195,36 @@ export const TestReceiversResponseSchema: GenMessage<TestReceiversResponse> = /*
   messageDesc(file_triflow_remediation_v1_notification, 5);
 
 /**
+ * PurgeNotificationsRequest is empty.
+ *
+ * @generated from message triflow.remediation.v1.PurgeNotificationsRequest
+ */
+export type PurgeNotificationsRequest = Message<"triflow.remediation.v1.PurgeNotificationsRequest"> & {
+};
+
+/**
+ * Describes the message triflow.remediation.v1.PurgeNotificationsRequest.
+ * Use `create(PurgeNotificationsRequestSchema)` to create a new message.
+ */
+export const PurgeNotificationsRequestSchema: GenMessage<PurgeNotificationsRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_notification, 6);
+
+/**
+ * PurgeNotificationsResponse is empty.
+ *
+ * @generated from message triflow.remediation.v1.PurgeNotificationsResponse
+ */
+export type PurgeNotificationsResponse = Message<"triflow.remediation.v1.PurgeNotificationsResponse"> & {
+};
+
+/**
+ * Describes the message triflow.remediation.v1.PurgeNotificationsResponse.
+ * Use `create(PurgeNotificationsResponseSchema)` to create a new message.
+ */
+export const PurgeNotificationsResponseSchema: GenMessage<PurgeNotificationsResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_notification, 7);
+
+/**
  * NotificationService reports on the receivers of the caller's tenant.
  *
  * @generated from service triflow.remediation.v1.NotificationService
@@ -209,6 +239,17 @@ export const NotificationService: GenService<{
     methodKind: "unary";
     input: typeof ListReceiversRequestSchema;
     output: typeof ListReceiversResponseSchema;
+  },
+  /**
+   * PurgeNotifications removes the text that the delivered notifications of the caller's tenant quote
+   * from disk. The gateway calls it after a deletion of telemetry.
+   *
+   * @generated from rpc triflow.remediation.v1.NotificationService.PurgeNotifications
+   */
+  purgeNotifications: {
+    methodKind: "unary";
+    input: typeof PurgeNotificationsRequestSchema;
+    output: typeof PurgeNotificationsResponseSchema;
   },
   /**
    * TestReceivers sends a test notification to each receiver, without retries. For PagerDuty, it only
