@@ -94,7 +94,7 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 // mutatingMethods lists the methods that require the operate role. Add new ones here.
 var mutatingMethods = []string{
 	"AcknowledgeIncident", "AddNote", "ApproveRemediation", "CreateBackup", "CreateIdentityLink", "CreateMute", "DeleteDocument",
-	"DeleteFeedback", "DeleteIdentityLink", "DeleteLogs", "DeleteTraces", "EndMute",
+	"DeleteFeedback", "DeleteIdentityLink", "DeleteLogs", "DeleteMetrics", "DeleteTraces", "EndMute",
 	"PreviewRules", "RejectRemediation", "ReportChange", "RequestSecondOpinion",
 	"ResolveIncident", "RestoreBackup", "RollbackDocument", "SetDisposition", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateRules",
 	"UpdateShadow", "UpdateStopSwitch", "UpdateVoters",

@@ -9,25 +9,29 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/rpc"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
 // deletedSignals lists the methods that delete a tenant's telemetry.
 var deletedSignals = map[string]handoffv1.Signal{
-	assemblyv1.StoreService_DeleteTraces_FullMethodName: handoffv1.Signal_SIGNAL_TRACES,
-	logsv1.LogsService_DeleteLogs_FullMethodName:        handoffv1.Signal_SIGNAL_LOGS,
+	assemblyv1.StoreService_DeleteTraces_FullMethodName:   handoffv1.Signal_SIGNAL_TRACES,
+	anomalyv1.AnomalyService_DeleteMetrics_FullMethodName: handoffv1.Signal_SIGNAL_METRICS,
+	logsv1.LogsService_DeleteLogs_FullMethodName:          handoffv1.Signal_SIGNAL_LOGS,
 }
 
 // sampleDeletingConn extends each deletion to the samples of rejected items that ingestion keeps,
-// and to the evidence of incidents.
+// to the evidence of incidents, and to delivered notifications.
 type sampleDeletingConn struct {
 	grpc.ClientConnInterface
-	ingestion ingestionv1.IngestionServiceClient
-	evidence  diagnosisv1.EvidenceServiceClient
+	ingestion     ingestionv1.IngestionServiceClient
+	evidence      diagnosisv1.EvidenceServiceClient
+	notifications remediationv1.NotificationServiceClient
 }
 
 // Invoke implements grpc.ClientConnInterface.
@@ -46,6 +50,9 @@ func (c sampleDeletingConn) Invoke(ctx context.Context, method string, in, out a
 	}
 	if _, err := c.evidence.DeleteEvidence(ctx, &diagnosisv1.DeleteEvidenceRequest{}); err != nil {
 		return rpc.Unavailable(time.Second, fmt.Sprintf("stored data was deleted; retry to delete the evidence of incidents: %v", err))
+	}
+	if _, err := c.notifications.PurgeNotifications(ctx, &remediationv1.PurgeNotificationsRequest{}); err != nil {
+		return rpc.Unavailable(time.Second, fmt.Sprintf("stored data was deleted; retry to delete the delivered notifications: %v", err))
 	}
 	return nil
 }

@@ -161,6 +161,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	ingestion := ingestionv1.NewIngestionServiceClient(deps.Conn(ingestionv1.IngestionService_ServiceDesc.ServiceName))
 	evidence := diagnosisv1.NewEvidenceServiceClient(deps.Conn(diagnosisv1.EvidenceService_ServiceDesc.ServiceName))
 	plans := remediationv1.NewRemediationServiceClient(deps.Conn(remediationv1.RemediationService_ServiceDesc.ServiceName))
+	notifications := remediationv1.NewNotificationServiceClient(deps.Conn(remediationv1.NotificationService_ServiceDesc.ServiceName))
 	lists := wholeLists()
 
 	directories, nameService := newNames(deps)
@@ -169,7 +170,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	conn := func(service string) grpc.ClientConnInterface {
 		c, ok := local[service]
 		if !ok {
-			c = ledgerConn{sampleDeletingConn{traceQLConn{partialHeaderConn{deps.Conn(service)}}, ingestion, evidence}, deps.Conn}
+			c = ledgerConn{sampleDeletingConn{traceQLConn{partialHeaderConn{deps.Conn(service)}}, ingestion, evidence, notifications}, deps.Conn}
 			c = pagingConn{reportConn{c, plans}, lists}
 			c = naming.Conn{ClientConnInterface: c, Directories: directories}
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// analysisTimeout limits the methods that read all telemetry of a time range, and backups.
+	// analysisTimeout limits the methods that read all telemetry of a time range, backups and deletions.
 	analysisTimeout = 2 * time.Minute
 	// traceReadTimeout limits the methods that read whole traces, which may have to wait for memory.
 	traceReadTimeout = time.Minute
@@ -36,6 +36,10 @@ func (c analysisTimeoutConn) Invoke(ctx context.Context, method string, in, out 
 
 // methodTimeout returns the time limit of a method, or 0 for the default.
 func methodTimeout(method string) time.Duration {
+	if _, isDeletion := deletedSignals[method]; isDeletion {
+		return analysisTimeout
+	}
+
 	switch method {
 	case diagnosisv1.DiagnosisService_Diagnose_FullMethodName, diagnosisv1.EvidenceService_ExportEvidence_FullMethodName,
 		remediationv1.BackupService_CreateBackup_FullMethodName, remediationv1.BackupService_RestoreBackup_FullMethodName:

@@ -38,6 +38,7 @@ var methodProbes = map[string]probe{
 
 	"AlertService/ListAlerts": {},
 
+	"AnomalyService/DeleteMetrics":   {kind: probeWrite, request: `{"tenant":"$TENANT"}`},
 	"AnomalyService/GetAnomaly":      {request: `{"id":"$ANOMALY"}`},
 	"AnomalyService/ListAnomalies":   {},
 	"AnomalyService/LocalizeAnomaly": {request: `{"id":"$ANOMALY"}`, want: `"measure"`},
