@@ -92,6 +92,7 @@ type toolsGroup struct {
 	Token          toolscmd.Token          `cmd:"" help:"Print the token that a server on this host has generated."`
 	Backup         toolscmd.Backup         `cmd:"" help:"Save the incidents, mutes, rules, plans, audit logs and documents of all tenants to a file."`
 	Restore        toolscmd.Restore        `cmd:"" help:"Restore a backup to an instance that has no audit log, and stop remediation."`
+	Delete         toolscmd.Delete         `cmd:"" help:"Delete all traces, logs or metrics of a tenant."`
 	Documents      samplingcmd.Documents   `cmd:"" help:"Manage versioned documents, such as policies and agent configuration."`
 	Ledger         servicecmd.Ledger       `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
 	Memory         servicecmd.Memory       `cmd:"" help:"Print the memory limit of each process, and what its caches and buffers hold."`

@@ -1,4 +1,4 @@
-// Package toolscmd implements the backup, restore, token and attestation-key commands.
+// Package toolscmd implements the backup, restore, delete, token and attestation-key commands.
 package toolscmd
 
 import (
