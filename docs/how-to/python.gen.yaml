@@ -31,6 +31,7 @@ inputs:
       - triflow.ingestion.v1.AttestationService
       - triflow.ingestion.v1.IngestionService.DeleteSamples
       - triflow.logs.v1.LogsService.GetLedger
+      - triflow.remediation.v1.NotificationService.PurgeNotifications
       - triflow.sampling.v1.DocumentService.ExportDocuments
       - triflow.sampling.v1.LeaseService.AcquireLease
       - triflow.sampling.v1.LeaseService.ReleaseLease

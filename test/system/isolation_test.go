@@ -306,8 +306,8 @@ func (c *tenantClient) mutableState() (all []string) {
 	return append(all, c.vars["STATE"])
 }
 
-// orderedWrites returns the writes with ResolveIncident last, because others need an open incident.
-// ReportChange precedes only that, because a change voids a waiting plan.
+// orderedWrites returns the writes with ResolveIncident and DeleteMetrics last, because others need an open
+// incident. ReportChange precedes only these two, because a change voids a waiting plan.
 func (d *tenantDeployment) orderedWrites() []endpoint {
 	var first, changes, last []endpoint
 	for _, e := range d.ofKind(probeWrite) {
@@ -317,6 +317,8 @@ func (d *tenantDeployment) orderedWrites() []endpoint {
 		case "DiagnosisService/ReportChange":
 			changes = append(changes, e)
 		case "DiagnosisService/ResolveIncident":
+			last = slices.Insert(last, 0, e)
+		case "AnomalyService/DeleteMetrics":
 			last = append(last, e)
 		default:
 			first = append(first, e)
