@@ -2,6 +2,7 @@ package query
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/triflow/triflow/pkg/tenant"
@@ -41,9 +42,7 @@ func (l *Local) Faults(tenant string) ([]*assemblyv1.ControlFault, error) {
 // DeleteDerived deletes the data that this replica derived from the traces of a tenant.
 func (l *Local) DeleteDerived(ctx context.Context, tenant string) error {
 	// This is first, so that later commits do not store the faults again.
-	if err := l.Forget(ctx, tenant); err != nil {
-		return err
-	}
+	err := l.Forget(ctx, tenant)
 
-	return l.Store.DeleteFaults(tenant)
+	return errors.Join(err, l.Store.DeleteFaults(tenant))
 }

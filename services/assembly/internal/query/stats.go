@@ -171,16 +171,17 @@ func (qr *Querier) Faults(ctx context.Context, q control.Query) (page []*assembl
 func (qr *Querier) DeleteTenant(ctx context.Context) (uint64, error) {
 	name := tenant.FromContext(ctx)
 	ctx, missing := fanout.WithMissing(ctx)
-	_, err := fanout.Call(ctx, qr.peers, fanout.DeleteTimeout, func() error {
+	_, derivedErr := fanout.Call(ctx, qr.peers, fanout.DeleteTimeout, func() error {
 		return qr.local.DeleteDerived(ctx, name)
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.DeleteDerivedResponse, error) {
 		return c.DeleteDerived(ctx, new(assemblyv1.DeleteDerivedRequest))
 	})
-	if err != nil {
-		return 0, err
-	}
 
+	// The traces become unreadable even if a full disk has prevented the erasure of the journal.
 	traces, err := qr.local.Store.Delete(ctx, name)
+	if err == nil {
+		err = derivedErr
+	}
 	if err == nil && missing.Any() {
 		err = fmt.Errorf("%w: %s; deleted %d traces, retry to delete the control-flow faults of these replicas", fanout.ErrUnreachable, missing, traces)
 	}
