@@ -165,6 +165,7 @@ func (s *Server) update(args url.Values) (object, errorCode) {
 	}
 
 	m.Edits++
+	m.EditTime = s.nextTimestamp()
 	*stored = m
 
 	return object{"channel": Channel, "ts": m.Timestamp, "text": m.Text, "message": s.present(m)}, ""
@@ -250,16 +251,23 @@ func cursorAt(m Message) string {
 // apiMessage is a message as the Web API returns it.
 type apiMessage struct {
 	Message
-	Type       string `json:"type"`
-	Subtype    string `json:"subtype,omitempty"`
-	ReplyCount int    `json:"reply_count,omitempty"`
+	Type        string `json:"type"`
+	Subtype     string `json:"subtype,omitempty"`
+	ReplyCount  int    `json:"reply_count,omitempty"`
+	LatestReply string `json:"latest_reply,omitempty"`
+	Edited      object `json:"edited,omitempty"`
 }
 
 func (s *Server) present(m Message) apiMessage {
-	out := apiMessage{Message: m, Type: "message", ReplyCount: len(s.inThread(m.Timestamp))}
+	replies := s.inThread(m.Timestamp)
+	out := apiMessage{Message: m, Type: "message", ReplyCount: len(replies)}
 
-	if out.ReplyCount > 0 {
+	if len(replies) > 0 {
 		out.Thread = m.Timestamp
+		out.LatestReply = replies[len(replies)-1].Timestamp
+	}
+	if m.EditTime != "" {
+		out.Edited = object{"user": m.BotID, "ts": m.EditTime}
 	}
 
 	switch {

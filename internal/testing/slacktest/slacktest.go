@@ -42,6 +42,8 @@ type Message struct {
 	Broadcast bool `json:"-"`
 	// Edits is the number of successful calls of chat.update.
 	Edits int `json:"-"`
+	// EditTime is the timestamp of the last edit, or "".
+	EditTime string `json:"-"`
 }
 
 // Content returns the text, blocks and attachments as one string, for assertions.
@@ -121,6 +123,16 @@ func (s *Server) Add(m Message) string {
 	return s.add(m).Timestamp
 }
 
+// Edit replaces the text of a message, as the app that has posted it.
+func (s *Server) Edit(timestamp, text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	m := s.find(timestamp)
+	m.Text = text
+	m.EditTime = s.nextTimestamp()
+}
+
 // Delete removes a message and its replies.
 func (s *Server) Delete(timestamp string) {
 	s.mu.Lock()
@@ -157,11 +169,17 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 
 // add stores a message with a unique timestamp. The caller holds mu.
 func (s *Server) add(m Message) Message {
-	s.lastMicros = max(s.now().UnixMicro(), s.lastMicros+1)
-	m.Timestamp = formatTimestamp(s.lastMicros)
+	m.Timestamp = s.nextTimestamp()
 	s.messages = append(s.messages, m)
 
 	return m
+}
+
+// nextTimestamp returns a unique timestamp. The caller holds mu.
+func (s *Server) nextTimestamp() string {
+	s.lastMicros = max(s.now().UnixMicro(), s.lastMicros+1)
+
+	return formatTimestamp(s.lastMicros)
 }
 
 // find returns the message with a timestamp, or nil. The caller holds mu.
