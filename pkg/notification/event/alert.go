@@ -105,6 +105,8 @@ func (m Message) AlertPage() *Page {
 	p := &Page{Place: m.Alert.Name, Title: view.Title, Now: view.Now, Before: view.Before}
 	p.Since = "since " + view.Onset.UTC().Format(time.TimeOnly) + " UTC"
 
+	p.add(LateLabel, m.Delay.Describe())
+
 	if len(m.Alert.Facts) > 0 {
 		p.Lines = append(p.Lines, Line{Label: "Facts"})
 	}

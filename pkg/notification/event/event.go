@@ -57,8 +57,11 @@ type Event struct {
 	NewAlerts []string `json:"newAlerts,omitempty"`
 	// Errors is as in diagnosisv1.IncidentMessage.
 	Errors []string `json:"errors,omitempty"`
-	// DelaySeconds is set if the event is late, because Triflow was that far behind its telemetry.
-	DelaySeconds int64 `json:"delaySeconds,omitempty"`
+	// Delay is set if the event is late.
+	Delay
+	// CreateTime is the time from which the event could be delivered, if that precedes Time. It is
+	// stored, but is not sent to webhooks.
+	CreateTime time.Time `json:"createTime,omitzero"`
 	// Opinion is set for the type SecondOpinion.
 	Opinion Opinion `json:"secondOpinion,omitzero"`
 	// Alert is set for the type AlertDiagnosed.
@@ -347,6 +350,9 @@ func ForMessage(m *diagnosisv1.IncidentMessage, in Incident) Event {
 	e.Incident.Title = Clip(m.GetTitle())
 	e.DelaySeconds = m.GetDelay().GetSeconds()
 
+	if m.GetCreateTime() != nil {
+		e.CreateTime = m.GetCreateTime().AsTime()
+	}
 	if m.GetAnswer() != nil && e.Type == SecondOpinion {
 		e.Opinion = summarizeAnswer(m.GetAnswer())
 	}

@@ -98,7 +98,7 @@ func (m Message) wholePage() *Page {
 		p.Since = "since " + in.View.Onset.UTC().Format(time.TimeOnly) + " UTC"
 	}
 
-	p.add("Late", m.lateness())
+	p.add(LateLabel, m.Delay.Describe())
 	p.add("Reopened", in.ReopenReason)
 	p.Lines = append(p.Lines, m.causeLines()...)
 	p.add("Affected", in.View.Cohort)
@@ -175,6 +175,9 @@ func (p *Page) texts() (all, quotes []*string) {
 
 	for i := range p.Lines {
 		line := &p.Lines[i]
+		if line.Label == LateLabel {
+			continue
+		}
 
 		all = append(all, &line.Text)
 		if line.Kind != Statement {

@@ -105,7 +105,7 @@ func TestPageHasAtMost70Words(t *testing.T) {
 			view.Candidates = append(view.Candidates, Candidate{Label: "Candidate A", Title: text(), Error: text(), Frame: text(), Fact: text()})
 		}
 
-		m := Message{Tenant: text(), Cluster: text(), Event: Event{Type: Opened, DelaySeconds: random.Int64N(2), Incident: Incident{
+		m := Message{Tenant: text(), Cluster: text(), Event: Event{Type: Opened, Delay: Delay{DelaySeconds: random.Int64N(3), DeliveryDelaySeconds: random.Int64N(2)}, Incident: Incident{
 			Severity: "critical", Environment: text(), Team: text(), ReopenReason: text(), UndoneRevert: text(), View: view,
 			Fix: Plan{ID: text(), Title: text(), State: []string{"", "planned"}[random.IntN(2)]},
 		}}}

@@ -121,7 +121,7 @@ func (m Message) Update() string {
 	parts := []string{m.subject(m.title()), m.place()}
 	parts = append(parts, m.news()...)
 	parts = append(parts, labeled("Also affected", m.newAlerts()), labeled("Error", strings.Join(m.errors(), "; ")))
-	parts = append(parts, labeled("Late", m.lateness()))
+	parts = append(parts, labeled(LateLabel, m.Delay.Describe()))
 
 	// Telemetry must not add lines.
 	return singleLine(join(parts...))
@@ -261,15 +261,6 @@ func (m Message) place() string {
 		parts = append(parts, "team "+m.Incident.Team)
 	}
 	return strings.Join(parts, ", ")
-}
-
-// lateness says why the event is late, or returns "".
-func (m Message) lateness() string {
-	if m.DelaySeconds == 0 {
-		return ""
-	}
-
-	return fmt.Sprintf("Triflow was %v behind its telemetry.", time.Duration(m.DelaySeconds)*time.Second)
 }
 
 // Parts returns the parts of a line that state o, or nil if o is empty.
