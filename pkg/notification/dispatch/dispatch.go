@@ -25,7 +25,7 @@ const (
 	// SpreadInterval is the time after a message in which further alerts are collected for the next one.
 	SpreadInterval = 40 * time.Second
 	// LateDelay is the delay of detection from which a message is marked as late.
-	LateDelay = time.Minute
+	LateDelay = event.LateDelay
 	// causeInterval is the time between a message and the report of another cause. It doubles with each such
 	// report, up to maxDoublings times.
 	causeInterval = 10 * time.Second
