@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -16,7 +17,11 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
 )
 
-const checkInterval = 10 * time.Second
+const (
+	checkInterval = 10 * time.Second
+	// maxBlockedTime is how long events may fail to be stored, as during a failover, before that is reported.
+	maxBlockedTime = 30 * time.Second
+)
 
 // reportConditions reports the conditions of Triflow itself to the receivers of the default tenant until
 // ctx is done. They bypass the event log, which a full disk would block.
@@ -29,10 +34,17 @@ func (n *Notifier) reportConditions(ctx context.Context) {
 	ctx = tenant.NewContext(ctx, tenant.Default)
 	heartbeat := event.Condition{Name: "TriflowHeartbeat", Severity: "none", Summary: "Triflow is running", Since: n.deps.Now().UTC()}
 	sent := make([]map[string]event.Event, len(receivers))
+
+	var current map[string]event.Event
+
 	for range ctxtime.Ticks(ctx, checkInterval) {
-		now, current := n.deps.Now().UTC(), map[string]event.Event{}
-		for _, c := range n.deps.Conditions(ctx, now) {
-			current[c.Name] = conditionEvent(event.Failing, c, now)
+		now, previous := n.deps.Now().UTC(), current
+		current = map[string]event.Event{}
+
+		for _, c := range slices.Concat(n.deps.Conditions(ctx, now), n.storageConditions(now)) {
+			e := conditionEvent(event.Failing, c, now)
+			e.CreateTime = cmp.Or(previous[c.Name].CreateTime, now)
+			current[c.Name] = e
 		}
 		if n.heartbeat {
 			current[heartbeat.Name] = event.Event{ID: rand.Text(), Type: event.Heartbeat, Time: now, Condition: heartbeat}
@@ -43,6 +55,23 @@ func (n *Notifier) reportConditions(ctx context.Context) {
 		}
 		requests.Wait()
 	}
+}
+
+// storageConditions returns a condition if the events of a tenant cannot be stored, and thus are not sent.
+func (n *Notifier) storageConditions(now time.Time) []event.Condition {
+	var longest time.Duration
+	for _, o := range n.allOutboxes() {
+		longest = max(longest, o.blockedFor(now))
+	}
+
+	if longest < maxBlockedTime {
+		return nil
+	}
+
+	return []event.Condition{{
+		Name: "TriflowNotificationsBlocked", Severity: "critical", Since: now.Add(-longest),
+		Summary: "Triflow cannot store notifications, so it does not report incidents; check its log and its list of incidents",
+	}}
 }
 
 // conditionEvent derives the ID from the condition, so that a retry has the same one.
@@ -69,7 +98,13 @@ func (n *Notifier) sendConditions(ctx context.Context, r receiver.Receiver, sent
 		last, isSent := sent[name]
 		repeats := r.Kind == receiver.Alertmanager || e.Type == event.Heartbeat
 		isResendDue := repeats && e.Time.Sub(last.Time) > resendInterval-checkInterval/2
-		if !isSent || isResendDue {
+
+		switch {
+		case !isSent:
+			e.Delay = e.DelayAt(n.deps.Now())
+			due[name] = e
+		case isResendDue:
+			e.Delay = last.Delay
 			due[name] = e
 		}
 	}

@@ -1,8 +1,8 @@
 // Package notify reports incidents and plans to external receivers.
 //
 // Observe appends the new messages of incidents, and the progress of plans, to the
-// tenant's event log. Each webhook reads the log through its own cursor, so delivery is ordered and
-// at least once. It skips the events of incidents that it has not selected. An Alertmanager instead
+// tenant's event log. Each webhook reads the log through its own cursor, so the events of an incident
+// arrive in order and at least once. It skips the events of incidents that it has not selected. An Alertmanager instead
 // receives its current alerts after each change and every minute, because it loses them on restart.
 // The facts of other systems' alerts bypass the log, so that a storm of them cannot displace a page.
 package notify
@@ -91,7 +91,7 @@ func New(cfg Config, deps Deps) (*Notifier, error) {
 	}
 
 	n := &Notifier{deps: deps, receivers: receivers, heartbeat: cfg.Heartbeat, outboxes: map[string]*outbox{}}
-	n.client = receiver.Client{Transport: deps.Transport, Now: deps.Now, ExternalURL: func() string {
+	n.client = receiver.Client{Transport: deps.Transport, Now: deps.Now, Log: deps.Log, ExternalURL: func() string {
 		if cfg.ExternalURL == "" && deps.GatewayURL != nil {
 			return cmp.Or(deps.GatewayURL(), defaultExternalURL)
 		}
@@ -159,10 +159,10 @@ func (n *Notifier) Observe(ctx context.Context, incidents []*diagnosisv1.Inciden
 	}
 
 	state, _ := o.state()
-	if incidents, err = n.addUnlisted(ctx, incidents, state.OpenIncidents()); err != nil {
-		return err
-	}
-	return n.update(ctx, o, relay.Snapshot{Incidents: incidents, Plans: plans})
+	snapshot := relay.Snapshot{Incidents: slices.Clip(incidents), Plans: plans}
+	err = n.addUnlisted(ctx, &snapshot, state.OpenIncidents())
+
+	return errors.Join(n.update(ctx, o, snapshot), err)
 }
 
 // ObservePlans is like Observe for a tenant whose incidents are unavailable.
@@ -193,23 +193,25 @@ func (n *Notifier) update(ctx context.Context, o *outbox, snapshot relay.Snapsho
 	return nil
 }
 
-// addUnlisted appends the incidents with the given IDs that exist but are not listed, so that a
-// truncated list does not report them as withdrawn.
-func (n *Notifier) addUnlisted(ctx context.Context, incidents []*diagnosisv1.Incident, ids []string) ([]*diagnosisv1.Incident, error) {
-	incidents = slices.Clip(incidents)
+// addUnlisted adds the incidents with the given IDs that exist but are not listed, so that a
+// truncated list does not report them as withdrawn. The snapshot is valid even after an error,
+// so that an unreadable incident does not hold the pages of the others.
+func (n *Notifier) addUnlisted(ctx context.Context, snapshot *relay.Snapshot, ids []string) (firstErr error) {
 	for _, id := range ids {
-		if hasIncident(incidents, id) {
+		if hasIncident(snapshot.Incidents, id) {
 			continue
 		}
 
 		resp, err := n.deps.Diagnosis.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: id})
 		if err == nil {
-			incidents = append(incidents, resp.GetIncident())
+			snapshot.Incidents = append(snapshot.Incidents, resp.GetIncident())
 		} else if status.Code(err) != codes.NotFound {
-			return nil, fmt.Errorf("get incident %s: %w", id, err)
+			snapshot.Unavailable = append(snapshot.Unavailable, id)
+			firstErr = cmp.Or(firstErr, fmt.Errorf("get incident %s: %w", id, err))
 		}
 	}
-	return incidents, nil
+
+	return firstErr
 }
 
 func hasIncident(incidents []*diagnosisv1.Incident, id string) bool {

@@ -111,6 +111,10 @@ func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 		w := httptest.NewRecorder()
 		service.ServeHTTP(w, r)
 
+		if err := r.Context().Err(); err != nil {
+			return nil, err
+		}
+
 		return w.Result(), nil
 	}
 
@@ -270,6 +274,7 @@ func TestRejectedAndExpiredEventsAreDropped(t *testing.T) {
 		f.respondWith(http.StatusNotFound)
 		f.observe("acme", 2)
 		require.EqualValues(t, 1, f.list("acme")[0].GetPending())
+		f.observe("acme", 1)
 		f.stop()
 		time.Sleep(relay.MaxAge + 1)
 		f.restart()

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
@@ -38,6 +39,8 @@ type checkpoint struct {
 	Subscriptions map[string]subscriptions
 	// Replies has the recent alerts of other systems that each receiver was sent.
 	Replies map[string]replies `json:",omitempty"`
+	// AlertDelays has the firing alerts that each Alertmanager has accepted.
+	AlertDelays map[string]alertDelays `json:",omitempty"`
 }
 
 // outbox is the event log and alert set of one tenant. It is safe for concurrent use.
@@ -53,6 +56,18 @@ type outbox struct {
 	// that outdated alerts are not sent.
 	version  int64
 	statuses map[string]deliveryStatus // by receiver
+	// progress has the same keys as checkpoint.Cursors.
+	progress map[string]*progress
+	// failingSince is the time since which new events cannot be stored, or zero.
+	failingSince time.Time
+}
+
+// progress is the part of a receiver's position in the log that is not stored.
+type progress struct {
+	// unattempted is the first event from which none can have reached the receiver.
+	unattempted int64
+	// ahead has the events after the cursor that need no delivery, because they have passed a failing event.
+	ahead map[int64]bool
 }
 
 // deliveryStatus describes the attempts for one receiver and tenant since the process started.
@@ -81,14 +96,21 @@ func loadOutbox(t *table.Table[row], tenantID string, receivers []receiver.Recei
 	o.current.Cursors = map[string]int64{}
 	o.current.Subscriptions = map[string]subscriptions{}
 	o.current.Replies = map[string]replies{}
+	o.current.AlertDelays = map[string]alertDelays{}
+	o.progress = map[string]*progress{}
 
 	for _, r := range receivers {
+		if delays := stored.AlertDelays[r.Name]; delays != nil {
+			o.current.AlertDelays[r.Name] = delays
+		}
+
 		if sent := stored.Replies[r.Name]; sent != nil {
 			o.current.Replies[r.Name] = sent
 		}
 
 		if r.Accepts(tenantID) && r.Kind != receiver.Alertmanager && !r.Selector.OmitsIncidents {
 			o.selectors[r.Name] = r.Selector
+			o.progress[r.Name] = &progress{unattempted: stored.Next, ahead: map[int64]bool{}}
 			o.current.Cursors[r.Name], o.current.Subscriptions[r.Name] = stored.position(r.Name)
 		}
 	}
@@ -130,6 +152,8 @@ func (o *outbox) update(snapshot relay.Snapshot, now time.Time) error {
 	t := o.current.State.Next(snapshot, now)
 	if !t.Changed {
 		o.current.State, o.version = t.State, max(o.version, 1)
+		o.failingSince = time.Time{}
+
 		return nil
 	}
 
@@ -141,6 +165,7 @@ func (o *outbox) update(snapshot relay.Snapshot, now time.Time) error {
 		e.ID = rand.Text()
 		data, err := json.Marshal(e)
 		if err != nil {
+			o.failingSince = cmp.Or(o.failingSince, now)
 			return fmt.Errorf("encode notification: %w", err)
 		}
 
@@ -148,11 +173,21 @@ func (o *outbox) update(snapshot relay.Snapshot, now time.Time) error {
 		next.Next++
 	}
 	if err := o.commit(rows, next); err != nil {
+		o.failingSince = cmp.Or(o.failingSince, now)
 		return err
 	}
 
+	o.failingSince = time.Time{}
 	o.version++
 	return nil
+}
+
+// blockedFor returns the time for which new events could not be stored, or 0.
+func (o *outbox) blockedFor(now time.Time) time.Duration {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	return now.Sub(cmp.Or(o.failingSince, now))
 }
 
 // subscribeRestored assumes that the receivers that select an incident were sent it before the
@@ -200,12 +235,54 @@ func (o *outbox) recordSent(name string, e event.Event, thread string) {
 	o.current.Subscriptions[name].record(e, thread)
 }
 
-// thread returns the message of an incident in the Slack channel of a receiver, or "".
-func (o *outbox) thread(name, incidentID string) string {
+// beginAttempt records that an event is about to be sent to a receiver, and describes the earlier deliveries.
+func (o *outbox) beginAttempt(name, incidentID string, sequence int64) receiver.Attempt {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	return o.current.Subscriptions[name][incidentID].Thread
+	s, p := o.current.Subscriptions[name][incidentID], o.progress[name]
+	attempt := receiver.Attempt{Thread: s.Thread, PageDelay: s.PageDelay, IsRetry: sequence < p.unattempted}
+	p.unattempted = max(p.unattempted, sequence+1)
+
+	return attempt
+}
+
+// markAhead records that an event after the cursor of a receiver needs no delivery.
+func (o *outbox) markAhead(name string, sequence int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	o.progress[name].ahead[sequence] = true
+}
+
+// isAhead reports whether markAhead was called for an event.
+func (o *outbox) isAhead(name string, sequence int64) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	return o.progress[name].ahead[sequence]
+}
+
+// alertDelays returns the delays of the alerts that an Alertmanager has accepted. The caller must not modify them.
+func (o *outbox) alertDelays(name string) alertDelays {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	return o.current.AlertDelays[name]
+}
+
+// setAlertDelays stores the delays if they have changed. They apply even if the write fails.
+func (o *outbox) setAlertDelays(name string, delays alertDelays) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	if maps.Equal(delays, o.current.AlertDelays[name]) {
+		return nil
+	}
+
+	o.current.AlertDelays[name] = delays
+
+	return o.commit(nil, o.current)
 }
 
 // replies returns a copy of the replies of a receiver.
@@ -259,6 +336,7 @@ func (o *outbox) advance(name string, sequence int64) (evicted int64, err error)
 
 	evicted = sequence - o.current.Cursors[name]
 	o.current.Cursors[name] = sequence + 1
+	maps.DeleteFunc(o.progress[name].ahead, func(s int64, _ bool) bool { return s <= sequence })
 	o.pruneSubscriptions(name)
 	return evicted, o.commit(nil, o.current)
 }
@@ -334,7 +412,10 @@ func (o *outbox) status(r receiver.Receiver) (s deliveryStatus, pending int64) {
 	switch {
 	case r.Selector.OmitsIncidents:
 	case r.Kind != receiver.Alertmanager:
-		pending = o.current.Next - o.first(r.Name)
+		// The event at the cursor always counts, so that the cursor moves past it.
+		if pending = o.current.Next - o.first(r.Name); pending > 0 {
+			pending = max(1, pending-int64(len(o.progress[r.Name].ahead)))
+		}
 	case s.version != o.version || s.err != nil:
 		pending = int64(len(r.Selector.FilterAlerts(o.current.State.Alerts)))
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/internal/ctxtime"
@@ -47,7 +46,9 @@ type replies map[string]reply
 // search is the state of the search for the page of an alert.
 type search struct {
 	start, last time.Time
-	page        string
+	// lastMiss is the time of the last search that found no page.
+	lastMiss time.Time
+	page     string
 }
 
 // replier sends the facts of one tenant's alerts to one receiver. It is not safe for concurrent use.
@@ -60,9 +61,7 @@ type replier struct {
 
 // replyToAlerts serves a receiver that selects the alerts of other systems, until ctx is done.
 func (n *Notifier) replyToAlerts(ctx context.Context, r receiver.Receiver) {
-	retry := backoff.NewExponentialBackOff()
-	retry.MaxInterval = maxBackoff
-
+	retry := newBackOff()
 	repliers := map[string]*replier{}
 
 	for range ctxtime.Ticks(ctx, replyInterval) {
@@ -213,6 +212,9 @@ func (p *replier) findPages(ctx context.Context, alerts []*diagnosisv1.Alert, se
 		if err == nil {
 			s.last = now
 		}
+		if err == nil && s.page == "" {
+			s.lastMiss = now
+		}
 	}
 
 	p.outbox.updateStatus(p.receiver.Name, func(s *deliveryStatus) {
@@ -278,7 +280,14 @@ func (p *replier) send(ctx context.Context, a *diagnosisv1.Alert, sent replies) 
 
 	if s := p.searches[a.GetId()]; s != nil {
 		result.Page = s.page
+
+		// The time in which there was no page to reply to is no delay.
+		if s.lastMiss.After(e.Time) {
+			e.CreateTime = s.lastMiss
+		}
 	}
+
+	e.Delay = e.DelayAt(p.deps.Now())
 
 	isEditable := false
 

@@ -291,3 +291,40 @@ func TestWebhooksGetAlertsOnlyIfTheySelectThem(t *testing.T) {
 		f.expect("both", "Open incident")
 	})
 }
+
+func TestLaterAlertOfAGroupGetsFactsInTheThreadOfTheFirst(t *testing.T) {
+	for name, notify := range map[string]func(slack *slacktest.Server, page string){
+		"update_message": func(slack *slacktest.Server, page string) { slack.Edit(page, pageFor("b", "c").Text) },
+		"post_updates_to_thread": func(slack *slacktest.Server, page string) {
+			update := pageFor("b", "c")
+			update.Thread = page
+			slack.Add(update)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPagers(t, "#events=alerts", func(t *testing.T, f *fixture, slack *slacktest.Server, _ *pagerdutytest.Server) {
+				first := newAlert("a")
+				page := slack.Add(pageFor("a"))
+				f.analyze(first, "first error")
+				pass(5 * time.Hour)
+
+				second, third := newAlert("b"), newAlert("c")
+				f.analyze(second, "second error")
+				pass(5 * time.Minute) // group_interval
+
+				notify(slack, page)
+				pass(time.Minute)
+				require.NotContains(t, slack.Replies(page)[len(slack.Replies(page))-1].Text, "Late")
+
+				f.analyze(third, "another alert of the same notification")
+				f.restart()
+				f.analyze(second, "settled error")
+
+				facts := slices.DeleteFunc(slack.Replies(page), func(m slacktest.Message) bool { return m.BotID != slacktest.BotID })
+				require.Len(t, facts, 2)
+				require.Contains(t, facts[0].Text, "first error")
+				require.Contains(t, facts[1].Text, "settled error")
+			})
+		})
+	}
+}

@@ -1,6 +1,8 @@
 package notify
 
 import (
+	"slices"
+
 	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
 )
@@ -15,6 +17,8 @@ type subscription struct {
 	PendingPlan string `json:",omitempty"`
 	// Thread is the timestamp of the incident's message in a Slack channel.
 	Thread string `json:",omitempty"`
+	// PageDelay is the delay of that message, which its edits must keep.
+	PageDelay event.Delay `json:",omitzero"`
 }
 
 // subscriptions has the subscriptions of one receiver by incident ID.
@@ -45,7 +49,7 @@ func (all subscriptions) filter(r receiver.Receiver, e event.Event) (event.Event
 		e.Type = event.Opened
 		return e, r.Selector.MatchesIncident(selected)
 	case !isSubscribed:
-		mayBecomeSelected := e.Type == event.Escalated || e.Type == event.CauseChanged || e.Type == event.Located
+		mayBecomeSelected := slices.Contains([]event.Type{event.Escalated, event.CauseChanged, event.Spread, event.Located}, e.Type)
 		e.Type = event.Opened
 		return e, mayBecomeSelected && r.Selector.MatchesIncident(e.Incident)
 	case e.Type == event.Located:
@@ -83,6 +87,7 @@ func (all subscriptions) record(e event.Event, thread string) {
 	switch e.Type {
 	case event.Opened:
 		s = newSubscription(e.Incident)
+		s.PageDelay = e.Delay
 	case event.Escalated: // its title names the cause
 		s.Severity = e.Incident.Severity
 		s.Fault = e.Incident.Cause.Fault

@@ -35,9 +35,15 @@ func (o *outbox) undelivered(r receiver.Receiver) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// waitingEvents returns the events from a receiver's cursor on. It omits the events that it cannot read, which
+// waitingEvent is an event with its position in the log.
+type waitingEvent struct {
+	event.Event
+	sequence int64
+}
+
+// waitingEvents returns the undelivered events of a receiver in order. It omits the events that it cannot read, which
 // the delivery reports.
-func (o *outbox) waitingEvents(r receiver.Receiver) (events []event.Event) {
+func (o *outbox) waitingEvents(r receiver.Receiver) (events []waitingEvent) {
 	if r.Kind == receiver.Alertmanager {
 		return nil
 	}
@@ -47,11 +53,15 @@ func (o *outbox) waitingEvents(r receiver.Receiver) (events []event.Event) {
 	o.mu.Unlock()
 
 	for sequence := first; sequence < next; sequence++ {
+		if o.isAhead(r.Name, sequence) {
+			continue
+		}
+
 		var e event.Event
 
 		stored, err := o.table.Get(o.tenant, rowID(sequence))
 		if err == nil && json.Unmarshal(stored.GetValue(), &e) == nil {
-			events = append(events, e)
+			events = append(events, waitingEvent{Event: e, sequence: sequence})
 		}
 	}
 

@@ -136,11 +136,12 @@ func (w *Watcher) pollTenant(ctx context.Context, list *incidentList, revision u
 	}
 
 	w.schedule(ctx, list.open) // plans expire even if diagnosis is unavailable
-	if err != nil {
+	if err != nil && len(list.open) == 0 {
 		return err
 	}
 
-	return w.deps.Notify(pollCtx, slices.Concat(list.open, list.resolved), w.deps.Plans(tenant.FromContext(ctx)))
+	// The open incidents page even if the resolved ones are unavailable.
+	return errors.Join(err, w.deps.Notify(pollCtx, slices.Concat(list.open, list.resolved), w.deps.Plans(tenant.FromContext(ctx))))
 }
 
 // listAll returns the incidents of a revision. After an error, the result has no revision, but may have the open incidents.

@@ -91,8 +91,10 @@ func (c Client) newAlert(ctx context.Context, a relay.Alert) postableAlert {
 }
 
 func (m message) annotations() map[string]string {
+	late := m.Delay.Describe()
+
 	if m.Incident.ID == "" {
-		return map[string]string{"summary": annotation(m.Summary)}
+		return withoutEmpty(map[string]string{"summary": annotation(withLateness(m.Summary, late)), "late": late})
 	}
 
 	page := m.text().Page()
@@ -112,9 +114,18 @@ func (m message) annotations() map[string]string {
 	}
 
 	return withoutEmpty(map[string]string{
-		"summary": annotation(summary), "description": annotation(description...),
-		"cause": annotation(m.text().Cause()), "impact": annotation(page.Title),
+		"summary": annotation(withLateness(summary, late)), "description": annotation(description...),
+		"cause": annotation(m.text().Cause()), "impact": annotation(page.Title), "late": late,
 	})
+}
+
+// withLateness appends the reason why an alert is late, if any. Many templates show only the summary.
+func withLateness(summary, late string) string {
+	if late == "" {
+		return summary
+	}
+
+	return summary + event.Separator + event.LateLabel + ": " + late
 }
 
 // annotation joins lines as plain text. Alertmanager passes annotations to chat services without escaping them.

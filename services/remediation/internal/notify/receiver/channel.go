@@ -2,19 +2,17 @@ package receiver
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/slack-go/slack"
 
 	"github.com/triflow/triflow/pkg/notification/event"
-	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 const (
@@ -23,19 +21,14 @@ const (
 	markerPrefix = "triflow:"
 	// clockTolerance is the time by which Slack's clock may differ.
 	clockTolerance = time.Minute
-	// maxPageAge limits the history that is searched for the page of an alert.
-	maxPageAge = 2 * time.Hour
-	// A search reads at most maxHistoryPages of historyPageSize messages.
-	historyPageSize = 200
-	maxHistoryPages = 5
+	// optionalCallTimeout limits a search for a duplicate and an edit, because pages wait for them.
+	optionalCallTimeout = 2 * time.Second
 	// maxRetryAfter limits the delay that Slack can request.
 	maxRetryAfter = 5 * time.Minute
 )
 
 var (
-	// fingerprintLink matches the link by which a user's template marks the page of an alert.
-	fingerprintLink = regexp.MustCompile(`/alerts\?[^\s"]*?fingerprint=([[:alnum:]]+)`)
-	slackErrorCode  = regexp.MustCompile(`^[a-z_]{1,64}$`)
+	slackErrorCode = regexp.MustCompile(`^[a-z_]{1,64}$`)
 
 	// rejectedCodes are the errors of Slack that a retry cannot avoid, and goneCodes the errors for a deleted message.
 	rejectedCodes = []string{"invalid_blocks", "invalid_blocks_format", "msg_too_long", "msg_blocks_too_long", "no_text", "edit_window_closed", "cant_update_message"}
@@ -47,8 +40,8 @@ func markerOf(eventID string) string { return markerPrefix + eventID }
 // slackChannel implements Pager.
 type slackChannel struct {
 	Client
-	api *slack.Client
-	id  string
+	receiver Receiver
+	api      *slack.Client
 }
 
 func (c Client) slackChannel(r Receiver) slackChannel {
@@ -57,26 +50,41 @@ func (c Client) slackChannel(r Receiver) slackChannel {
 
 	api := slack.New(r.Token, slack.OptionHTTPClient(client), slack.OptionAPIURL(strings.TrimRight(r.URL.String(), "/")+"/"))
 
-	return slackChannel{Client: c, api: api, id: r.Address}
+	return slackChannel{Client: c, receiver: r, api: api}
 }
 
-// SendInThread sends an event to a SlackChannel, unless the channel already has it. thread is the message of the incident, or "".
-// An update becomes a reply in that thread, and the message is edited. It returns the thread for further updates.
-func (c Client) SendInThread(ctx context.Context, r Receiver, e event.Event, thread string) (string, error) {
+// Attempt is what is known about the earlier deliveries to a SlackChannel.
+type Attempt struct {
+	// Thread is the timestamp of the message of the incident, or "".
+	Thread string
+	// PageDelay is the delay with which that message was posted.
+	PageDelay event.Delay
+	// IsRetry is true if the channel may already have the event.
+	IsRetry bool
+}
+
+// SendInThread sends an event to a SlackChannel. An update becomes a reply in the thread of its
+// incident, whose first message is edited. It returns the thread for further updates.
+//
+// Only a failure to post is an error. If the channel cannot be read, a retry may post a duplicate.
+func (c Client) SendInThread(ctx context.Context, r Receiver, e event.Event, attempt Attempt) (string, error) {
 	channel, m := c.slackChannel(r), c.newMessage(ctx, e)
 
-	if thread != "" && e.Type != event.Opened {
-		if err := channel.update(ctx, m, thread); !isGone(err) {
+	// If the thread is deleted or locked, the update goes to the channel.
+	if attempt.Thread != "" && e.Type != event.Opened {
+		if thread, err := channel.update(ctx, m, attempt); !IsRefused(err) {
 			return thread, err
 		}
 	}
 
-	earlier, err := channel.history(ctx, e.Time.Add(-clockTolerance))
-	if err != nil {
-		return "", err
-	}
+	var (
+		posted string
+		err    error
+	)
 
-	posted := findMarked(earlier, markerOf(e.ID))
+	if attempt.IsRetry {
+		posted = channel.findDuplicate(ctx, m, "")
+	}
 	if posted == "" {
 		posted, err = channel.post(ctx, marked(m.slack(), e.ID))
 	}
@@ -88,14 +96,24 @@ func (c Client) SendInThread(ctx context.Context, r Receiver, e event.Event, thr
 	return posted, err
 }
 
-// update replies in the thread of an incident, and makes its first message current.
-func (s slackChannel) update(ctx context.Context, m message, thread string) error {
-	replies, err := s.replies(ctx, thread)
-	if err != nil {
+// test posts a test, and checks that the channel can be read.
+func (s slackChannel) test(ctx context.Context, e event.Event) error {
+	if _, err := s.post(ctx, marked(s.newMessage(ctx, e).slack(), e.ID)); err != nil {
 		return err
 	}
+	if _, err := s.history(ctx, s.Now()); err != nil {
+		return fmt.Errorf("the test was posted, but the channel cannot be read, so alerts get no replies: %w", err)
+	}
 
-	if findMarked(replies, markerOf(m.ID)) == "" {
+	return nil
+}
+
+// update replies in the thread of an incident, and makes its first message current. It returns the
+// thread, or "" if the first message was deleted.
+func (s slackChannel) update(ctx context.Context, m message, attempt Attempt) (string, error) {
+	thread := attempt.Thread
+
+	if !attempt.IsRetry || s.findDuplicate(ctx, m, thread) == "" {
 		options := []slack.MsgOption{slack.MsgOptionTS(thread)}
 
 		// A thread notifies only its followers.
@@ -104,144 +122,64 @@ func (s slackChannel) update(ctx context.Context, m message, thread string) erro
 		}
 
 		if _, err := s.post(ctx, marked(m.slack(), m.ID), options...); err != nil {
-			return err
+			return thread, err
 		}
 	}
 
-	return s.edit(ctx, thread, marked(m.slackIncident(), m.Incident.ID))
-}
+	ctx, cancel := context.WithTimeout(ctx, optionalCallTimeout)
+	defer cancel()
 
-// FindPages reads the history once, and returns for each alert the first message of an app since its start that links to it.
-func (s slackChannel) FindPages(ctx context.Context, alerts []*diagnosisv1.Alert) (map[string]string, error) {
-	oldest := s.Now()
+	m.Delay = attempt.PageDelay
 
-	for _, a := range alerts {
-		if start := a.GetFocusTime().AsTime(); start.Before(oldest) {
-			oldest = start
-		}
-	}
-
-	if limit := s.Now().Add(-maxPageAge); oldest.Before(limit) {
-		oldest = limit
-	}
-
-	messages, err := s.history(ctx, oldest)
-	if err != nil {
-		return nil, err
-	}
-
-	byFingerprint := map[string][]string{}
-
-	for _, m := range slices.Backward(messages) {
-		for _, fingerprint := range linkedFingerprints(m) {
-			byFingerprint[fingerprint] = append(byFingerprint[fingerprint], m.Timestamp)
-		}
-	}
-
-	pages := map[string]string{}
-
-	for _, a := range alerts {
-		for _, timestamp := range byFingerprint[a.GetFingerprint()] {
-			if t := parseSlackTime(timestamp); !t.Before(a.GetFocusTime().AsTime()) && mayBePageTime(a, t) {
-				pages[a.GetId()] = timestamp
-				break
-			}
-		}
-	}
-
-	return pages, nil
-}
-
-// linkedFingerprints returns the alerts to which a message of another app links, in any of its fields.
-func linkedFingerprints(m slack.Message) (fingerprints []string) {
-	if m.BotID == "" || strings.HasPrefix(firstBlockID(m), markerPrefix) {
-		return nil
-	}
-
-	fields, _ := json.Marshal(m) // it was decoded from JSON
-
-	for _, match := range fingerprintLink.FindAllSubmatch(fields, -1) {
-		fingerprints = append(fingerprints, string(match[1]))
-	}
-
-	return fingerprints
-}
-
-// Reply implements Pager.
-func (s slackChannel) Reply(ctx context.Context, page string, e event.Event) (bool, error) {
-	replies, err := s.replies(ctx, page)
-	reply := s.newMessage(ctx, e).slack()
-
-	switch own := findMarked(replies, markerOf(e.ID)); {
-	case err != nil:
-	case own != "":
-		err = s.edit(ctx, own, reply)
-	case slices.ContainsFunc(replies, func(m slack.Message) bool { return strings.HasPrefix(firstBlockID(m), markerPrefix) }):
-		return false, nil
-	default:
-		_, err = s.post(ctx, reply, slack.MsgOptionTS(page))
-	}
-
+	err := s.edit(ctx, thread, marked(m.slackIncident(), m.Incident.ID))
 	if isGone(err) {
-		return false, nil
+		return "", nil
+	}
+	if err != nil {
+		s.Log.Warn("failed to edit the Slack message of an incident", "receiver", s.receiver.Name, "incident", m.Incident.ID, "error", err)
 	}
 
-	return err == nil, err
+	return thread, nil
 }
 
-// history returns the latest messages since a time, latest first.
-func (s slackChannel) history(ctx context.Context, oldest time.Time) (all []slack.Message, err error) {
-	// Without an upper bound, Slack would return the oldest page first.
-	query := &slack.GetConversationHistoryParameters{
-		ChannelID: s.id, Limit: historyPageSize,
-		Oldest: strconv.FormatInt(oldest.Unix(), 10), Latest: strconv.FormatInt(s.Now().Add(clockTolerance).Unix(), 10),
+// findDuplicate returns the timestamp of the message that an earlier attempt has posted in a thread,
+// or in the channel if thread is "". It returns "" if there is none, or if Slack does not say.
+func (s slackChannel) findDuplicate(ctx context.Context, m message, thread string) string {
+	ctx, cancel := context.WithTimeout(ctx, optionalCallTimeout)
+	defer cancel()
+
+	var (
+		earlier []postedMessage
+		err     error
+	)
+
+	if thread == "" {
+		earlier, err = s.history(ctx, m.Time.Add(-clockTolerance))
+	} else {
+		earlier, err = s.replies(ctx, thread)
 	}
 
-	for range maxHistoryPages {
-		page, err := s.api.GetConversationHistoryContext(ctx, query)
-		if err != nil {
-			return nil, slackError(err)
-		}
-
-		all = append(all, page.Messages...)
-
-		if query.Cursor = page.ResponseMetaData.NextCursor; query.Cursor == "" {
-			break
-		}
+	if err != nil {
+		s.Log.Warn("failed to read the Slack channel, so a message may appear twice", "receiver", s.receiver.Name, "error", err)
 	}
 
-	return all, nil
+	return findMarked(earlier, markerOf(m.ID))
 }
 
-// replies returns the messages of a thread, without its first.
-func (s slackChannel) replies(ctx context.Context, thread string) (all []slack.Message, err error) {
-	query := &slack.GetConversationRepliesParameters{ChannelID: s.id, Timestamp: thread, Limit: historyPageSize}
-
-	for range maxHistoryPages {
-		page, _, cursor, err := s.api.GetConversationRepliesContext(ctx, query)
-		if err != nil {
-			return nil, slackError(err)
-		}
-
-		all = append(all, page...)
-
-		if query.Cursor = cursor; cursor == "" {
-			break
-		}
-	}
-
-	return slices.DeleteFunc(all, func(m slack.Message) bool { return m.Timestamp == thread }), nil
-}
-
+// post posts a message. If Slack rejects its blocks, it posts only the text.
 func (s slackChannel) post(ctx context.Context, m slackMessage, options ...slack.MsgOption) (timestamp string, err error) {
-	options = append(options, slack.MsgOptionText(m.Text, false), slack.MsgOptionBlocks(m.Blocks...), slack.MsgOptionDisableLinkUnfurl())
-	_, timestamp, err = s.api.PostMessageContext(ctx, s.id, options...)
+	options = append(options, slack.MsgOptionText(m.Text, false), slack.MsgOptionDisableLinkUnfurl())
+
+	_, timestamp, err = s.api.PostMessageContext(ctx, s.receiver.Address, append(options, slack.MsgOptionBlocks(m.Blocks...))...)
+	if IsRejected(slackError(err)) {
+		_, timestamp, err = s.api.PostMessageContext(ctx, s.receiver.Address, options...)
+	}
 
 	return timestamp, slackError(err)
 }
 
 func (s slackChannel) edit(ctx context.Context, timestamp string, m slackMessage) error {
-	_, _, _, err := s.api.UpdateMessageContext(ctx, s.id, timestamp, slack.MsgOptionText(m.Text, false), slack.MsgOptionBlocks(m.Blocks...))
+	_, _, _, err := s.api.UpdateMessageContext(ctx, s.receiver.Address, timestamp, slack.MsgOptionText(m.Text, false), slack.MsgOptionBlocks(m.Blocks...))
 	return slackError(err)
 }
 
@@ -259,31 +197,6 @@ func marked(m slackMessage, eventID string) slackMessage {
 	}
 
 	return m
-}
-
-func firstBlockID(m slack.Message) string {
-	if len(m.Blocks.BlockSet) == 0 {
-		return ""
-	}
-
-	return m.Blocks.BlockSet[0].ID()
-}
-
-// findMarked returns the timestamp of the message with a marker, or "".
-func findMarked(messages []slack.Message, marker string) string {
-	for _, m := range messages {
-		if firstBlockID(m) == marker {
-			return m.Timestamp
-		}
-	}
-
-	return ""
-}
-
-// parseSlackTime returns the Unix epoch for an invalid timestamp.
-func parseSlackTime(timestamp string) time.Time {
-	sinceEpoch, _ := time.ParseDuration(timestamp + "s")
-	return time.Unix(0, 0).Add(sinceEpoch)
 }
 
 // slackError converts an error of the library, which may quote the URL, to an error of this package.

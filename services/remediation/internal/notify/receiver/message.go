@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -63,6 +64,7 @@ func alertQuery(a event.Alert) string {
 func (m message) webhook() message {
 	m.Text = m.text().String()
 	m.Incident.View = event.View{}
+	m.CreateTime = time.Time{}
 
 	return m
 }

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -105,12 +106,21 @@ func IsRefused(err error) bool {
 	return s.Code/100 == 4 && s.Code != http.StatusUnauthorized && s.Code != http.StatusTooManyRequests
 }
 
+// MayConcernOneEvent reports whether a receiver that has returned err may accept other events. The
+// status 500 is the usual response of a handler that fails on an event that it does not expect.
+func MayConcernOneEvent(err error) bool {
+	s, _ := errors.AsType[StatusError](err)
+	return s.RetryAfter == 0 && (IsRefused(err) || s.Code == http.StatusInternalServerError)
+}
+
 // Client makes single delivery attempts of at most 30 s for the tenant in the context. It is safe
 // for concurrent use.
 type Client struct {
 	// Transport defaults to http.DefaultTransport.
 	Transport http.RoundTripper
 	Now       func() time.Time
+	// Log gets the failures that do not prevent a delivery.
+	Log *slog.Logger
 	// ExternalURL returns the base URL of links to the web UI.
 	ExternalURL func() string
 	// Location has the default labels of alerts.
@@ -126,15 +136,31 @@ func (c Client) Send(ctx context.Context, r Receiver, e event.Event) error {
 		}
 		return c.SendAlerts(ctx, r, []relay.Alert{relay.ConditionAlert(e)})
 	case Slack:
-		return c.post(ctx, r, e.ID, c.newMessage(ctx, e).slack())
+		return c.sendToSlackWebhook(ctx, r, e)
 	case SlackChannel:
-		_, err := c.SendInThread(ctx, r, e, "")
+		if e.Type == event.Test {
+			return c.slackChannel(r).test(ctx, e)
+		}
+
+		_, err := c.SendInThread(ctx, r, e, Attempt{IsRetry: true})
 		return err
 	case PagerDuty:
 		return c.pagerDuty(r).check(ctx)
 	default:
 		return c.post(ctx, r, e.ID, c.newMessage(ctx, e).webhook())
 	}
+}
+
+// sendToSlackWebhook posts an event. If the receiver rejects the blocks, it posts only the text.
+func (c Client) sendToSlackWebhook(ctx context.Context, r Receiver, e event.Event) error {
+	m := c.newMessage(ctx, e).slack()
+
+	err := c.post(ctx, r, e.ID, m)
+	if IsRejected(err) && len(m.Blocks) > 0 {
+		return c.post(ctx, r, e.ID, slackMessage{Text: m.Text})
+	}
+
+	return err
 }
 
 func (c Client) post(ctx context.Context, r Receiver, id string, payload any) error {

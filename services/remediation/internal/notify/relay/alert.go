@@ -1,7 +1,9 @@
 package relay
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
@@ -25,11 +27,17 @@ type Labels struct {
 	Reassigned bool `json:",omitempty"`
 }
 
+// PageKey identifies the successive alerts that page the same people for the same reason.
+func (l Labels) PageKey() string {
+	return strings.Join([]string{l.Name, l.IncidentID, l.PlanID, l.Severity, l.Team}, " ")
+}
+
 // Alert is a condition that requires attention: an open incident, or one of its plans that awaits
 // approval, runs without it or did not succeed.
 type Alert struct {
 	Labels Labels
-	// Event describes the latest state of the condition. Its time is the start of the incident.
+	// Event describes the latest state of the condition. Its time is the start of the incident. Its
+	// CreateTime and Delay belong to the first alert with the same PageKey, unless an earlier version has stored that alert.
 	Event event.Event
 	// Scope has the team of Labels, and the other values that the incident has had since it paged.
 	Scope event.Scope `json:",omitzero"`
@@ -40,6 +48,8 @@ type Alert struct {
 // ConditionAlert returns the alert for the condition of e.
 func ConditionAlert(e event.Event) Alert {
 	a := Alert{Labels: Labels{Name: e.Condition.Name, Severity: e.Condition.Severity}, Event: event.Event{Type: event.Failing, Time: e.Condition.Since, Condition: e.Condition}}
+	a.Event.Delay = e.Delay
+
 	if e.Type == event.Recovered {
 		a.EndTime = e.Time
 	}
@@ -53,6 +63,8 @@ func (t *Transition) updateAlerts(previous []Alert, plans map[string][]*remediat
 			t.State.Alerts = append(t.State.Alerts, r.alerts(plans[id])...)
 		}
 	}
+
+	t.setCreateTimes(previous)
 
 	firing := map[Labels]bool{}
 	for _, a := range t.State.Alerts {
@@ -75,6 +87,42 @@ func (t *Transition) updateAlerts(previous []Alert, plans map[string][]*remediat
 	}
 
 	t.Changed = t.Changed || continued < len(firing)
+}
+
+// setCreateTimes gives each firing alert the CreateTime and the Delay of the alert that it continues,
+// or else of the event that has started it.
+func (t *Transition) setCreateTimes(previous []Alert) {
+	continued := map[string]event.Event{}
+
+	for _, a := range previous {
+		if a.EndTime.IsZero() {
+			continued[a.Labels.PageKey()] = a.Event
+		}
+	}
+
+	for i := range t.State.Alerts {
+		a := &t.State.Alerts[i]
+
+		origin, isContinued := continued[a.Labels.PageKey()]
+		if !isContinued {
+			origin = t.startingEvent(a.Labels)
+			origin.CreateTime = cmp.Or(origin.CreateTime, t.now)
+		}
+
+		a.Event.CreateTime = origin.CreateTime
+		a.Event.Delay = origin.Delay
+	}
+}
+
+// startingEvent returns the first new event with the incident, the plan and the severity of an alert, or the zero value.
+func (t *Transition) startingEvent(l Labels) event.Event {
+	for _, e := range t.Events {
+		if e.Incident.ID == l.IncidentID && e.Plan.ID == l.PlanID && e.Incident.Severity == l.Severity {
+			return e
+		}
+	}
+
+	return event.Event{}
 }
 
 // updateLocation keeps the first known location of the reported entity, so that labels do not flap.

@@ -74,6 +74,8 @@ type Snapshot struct {
 	Plans     []*remediationv1.Remediation
 	// PlansOnly is true if the incidents are unavailable, so that their records remain unchanged.
 	PlansOnly bool
+	// Unavailable has the IDs of single incidents that are unavailable. Their records also remain unchanged.
+	Unavailable []string
 }
 
 // Transition is the result of State.Next.
@@ -127,7 +129,9 @@ func (s State) Next(snapshot Snapshot, now time.Time) Transition {
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(s.Records))) {
 		if _, listed := t.State.Records[id]; !listed {
 			r := s.Records[id]
-			if r.Incident.IsOpen() && !snapshot.PlansOnly {
+			isUnavailable := snapshot.PlansOnly || slices.Contains(snapshot.Unavailable, id)
+
+			if r.Incident.IsOpen() && !isUnavailable {
 				r.Incident.Resolution, r.Incident.EndTime = event.Withdrawn, t.now
 				if !r.Held {
 					t.emit(event.Resolved, r.Incident, event.Plan{})
@@ -224,6 +228,11 @@ func (r record) unrelayed(in *diagnosisv1.Incident, isNew, wasOpen bool) (messag
 		opening := proto.CloneOf(last)
 		opening.Kind = dispatch.Opened
 
+		if page := firstPage(in); page.GetCreateTime() != nil {
+			opening.CreateTime = page.GetCreateTime()
+			opening.Delay = page.GetDelay()
+		}
+
 		if len(r.Incident.Alerts) > 0 { // all of them are new to receivers
 			opening.Alerts = r.Incident.Alerts
 		}
@@ -252,6 +261,21 @@ func (r record) unrelayed(in *diagnosisv1.Incident, isNew, wasOpen bool) (messag
 	}
 
 	return messages
+}
+
+// firstPage returns the first message above the severity info since an incident last opened, or
+// else that opening. Receivers have lacked the incident since then.
+func firstPage(in *diagnosisv1.Incident) (page *diagnosisv1.IncidentMessage) {
+	const info = diagnosisv1.Severity_SEVERITY_INFO
+
+	for _, m := range in.GetMessages() {
+		beginsPaging := m.GetKind() == dispatch.Escalated && page.GetSeverity() <= info
+		if m.GetKind() == dispatch.Opened || beginsPaging {
+			page = m
+		}
+	}
+
+	return page
 }
 
 // relay emits the event for a message, and updates the labels of the alerts.
