@@ -8,6 +8,8 @@ import (
 	"regexp"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/triflow/triflow/internal/textfile"
 )
 
 // goType matches the name of a Go struct at the end of an error of the decoder.
@@ -16,6 +18,11 @@ var goType = regexp.MustCompile(` (in|into) (type )?[*[\]]*(struct \{.*|\w+\.[a-
 // Documents returns the root of each document that is not empty. text is UTF-8, or UTF-16 with a byte
 // order mark. A syntax error begins with "line N: ".
 func Documents(text []byte) ([]*yaml.Node, error) {
+	text = textfile.Decode(text)
+	if err := textfile.Validate(text); err != nil {
+		return nil, err
+	}
+
 	roots, err := parseDocuments(text)
 	if err != nil {
 		return nil, explainSyntaxError(text, err)
@@ -69,7 +76,7 @@ func Unmarshal(text []byte, target any, nonEmptyFields ...string) error {
 	}
 
 	// Only a decoder can reject the unknown fields of nested structs. The empty documents change nothing.
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	decoder := yaml.NewDecoder(textfile.NewReader(bytes.NewReader(text)))
 	decoder.KnownFields(true)
 
 	for {

@@ -5,9 +5,6 @@ import (
 	"regexp"
 	"sort"
 	"strings"
-
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 )
 
 var (
@@ -23,8 +20,7 @@ var (
 // explainSyntaxError adds the line and advice to an error of parseDocuments. The parser itself names no
 // line, or the line of the enclosing block.
 func explainSyntaxError(text []byte, cause error) error {
-	decoded, _, _ := transform.String(unicode.BOMOverride(transform.Nop), string(text)) // replaces invalid input
-	lines := wholeLine.FindAllString(decoded, -1)
+	lines := wholeLine.FindAllString(string(text), -1)
 
 	// The error is on the last line of the shortest prefix that has it.
 	last := sort.Search(len(lines)-1, func(i int) bool {
