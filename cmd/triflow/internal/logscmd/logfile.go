@@ -7,7 +7,8 @@ import (
 	"fmt"
 	"io"
 	"regexp"
-	"unicode/utf8"
+
+	"github.com/triflow/triflow/internal/textfile"
 )
 
 // maxBytes limits a line. Continuation lines are ignored once a record has this size.
@@ -24,16 +25,17 @@ var (
 
 // readRecords calls emit for each record with the number of its first line, until emit returns an error. A
 // record is a line together with the stack trace or indented lines that follow it. Blank lines are
-// skipped. Read returns an error that names the line if it is not UTF-8 text or is too long.
+// skipped. Read returns an error that names the line if it is not Unicode text or is too long.
 func readRecords(in io.Reader, emit func(line int, text string) error) error {
-	scanner := bufio.NewScanner(in)
+	scanner := bufio.NewScanner(textfile.NewReader(in))
+	scanner.Split(newLineSplitter())
 	scanner.Buffer(make([]byte, 64<<10), maxBytes)
 	var r record
 	n := 1
 	for ; scanner.Scan(); n++ {
-		line := bytes.TrimPrefix(scanner.Bytes(), []byte("\ufeff"))
-		if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
-			return fmt.Errorf("line %d: must be UTF-8 text without NUL bytes", n)
+		line := scanner.Bytes()
+		if !textfile.IsValid(line) {
+			return fmt.Errorf("line %d: %w", n, textfile.ErrEncoding)
 		}
 		if len(bytes.TrimSpace(line)) == 0 {
 			continue
@@ -51,6 +53,23 @@ func readRecords(in io.Reader, emit func(line int, text string) error) error {
 		return fmt.Errorf("line %d: %w", n, err)
 	}
 	return r.flush(emit)
+}
+
+// newLineSplitter is like bufio.ScanLines, but ends the lines of a file without line feeds at carriage
+// returns. In other files, a carriage return belongs to its line, as in a progress bar.
+func newLineSplitter() bufio.SplitFunc {
+	hasLineFeeds, hasOnlyReturns := false, false
+
+	return func(data []byte, atEOF bool) (int, []byte, error) {
+		hasLineFeeds = hasLineFeeds || bytes.IndexByte(data, '\n') >= 0
+		hasOnlyReturns = !hasLineFeeds && (hasOnlyReturns || atEOF || len(data) == maxBytes)
+
+		if end := bytes.IndexByte(data, '\r'); hasOnlyReturns && end >= 0 {
+			return end + 1, data[:end], nil
+		}
+
+		return bufio.ScanLines(data, atEOF)
+	}
 }
 
 type record struct {

@@ -30,3 +30,31 @@ func TestErrorNamesLine(t *testing.T) {
 		require.ErrorContains(t, err, "line 3: must be")
 	}
 }
+
+func TestUTF16IsDecoded(t *testing.T) {
+	var got []string
+
+	require.NoError(t, readRecords(strings.NewReader("\xff\xfeZ\x00\xfc\x00\r\x00\n\x00b\x00"), func(_ int, text string) error {
+		got = append(got, text)
+		return nil
+	}))
+	require.Equal(t, []string{"Zü", "b"}, got)
+}
+
+func TestCarriageReturnEndsALineOnlyInAFileWithoutLineFeeds(t *testing.T) {
+	long := strings.Repeat("a", maxBytes/2)
+
+	for input, want := range map[string][]string{
+		"a\rb\r":                         {"a", "b"},
+		long + "\r" + long + "\r" + long: {long, long, long},
+		"10%\r99%\nb\n":                  {"10%\r99%", "b"},
+	} {
+		var got []string
+
+		require.NoError(t, readRecords(strings.NewReader(input), func(_ int, text string) error {
+			got = append(got, text)
+			return nil
+		}))
+		require.Equal(t, want, got)
+	}
+}
