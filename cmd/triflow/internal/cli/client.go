@@ -8,12 +8,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/internal/textfile"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/security/certificate"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -60,7 +60,7 @@ func (f ClientFlags) Client() *http.Client {
 
 // RoundTrip implements http.RoundTripper using the configured token, tenant and CA bundle.
 func (f ClientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
-	authorities, err := certificate.LoadCAPool(os.ReadFile, f.CAFile)
+	authorities, err := certificate.LoadCAPool(textfile.ReadUnchecked, f.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("ca-file: %w", err)
 	}
@@ -70,7 +70,7 @@ func (f ClientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Header.Set(tenant.Header, f.Tenant)
 	}
 	if f.TokenFile != "" {
-		token, err := os.ReadFile(f.TokenFile)
+		token, err := textfile.Read(f.TokenFile)
 		if err != nil {
 			return nil, fmt.Errorf("token-file: %w", err)
 		}

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/backend"
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/internal/textfile"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/security/certificate"
 )
@@ -83,7 +83,7 @@ func addCredentials(endpoints []backend.Endpoint, flags cli.ClientFlags, explici
 			endpoints[i].Tenant = flags.Tenant
 		}
 		if explicit["ca-file"] {
-			if endpoints[i].RootCAs, err = certificate.LoadCAPool(os.ReadFile, flags.CAFile); err != nil {
+			if endpoints[i].RootCAs, err = certificate.LoadCAPool(textfile.ReadUnchecked, flags.CAFile); err != nil {
 				return fmt.Errorf("--ca-file: %w", err)
 			}
 		}
@@ -92,7 +92,7 @@ func addCredentials(endpoints []backend.Endpoint, flags cli.ClientFlags, explici
 		return nil
 	}
 
-	token, err := os.ReadFile(flags.TokenFile)
+	token, err := textfile.Read(flags.TokenFile)
 	if err != nil {
 		return fmt.Errorf("--token-file: %w", err)
 	}

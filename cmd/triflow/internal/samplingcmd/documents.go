@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"text/tabwriter"
 	"time"
 
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/internal/textfile"
 	"github.com/triflow/triflow/pkg/sampling/policy"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/sampling/v1/samplingv1connect"
@@ -113,7 +113,7 @@ func (f updateFlags) expectedEtag(ctx context.Context, name string) (string, err
 
 // upload stores a file as a new version of a document.
 func (f updateFlags) upload(ctx context.Context, name, path, comment string) (*samplingv1.Document, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
