@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/triflow/triflow/internal/textfile"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/opinion/chat"
@@ -43,7 +44,7 @@ func (c Config) Validate() error {
 func (c Config) readKnowledge() ([]knowledge.File, *knowledge.Base, error) {
 	var files []knowledge.File
 	for _, path := range c.KnowledgeFiles {
-		text, err := os.ReadFile(path)
+		text, err := textfile.Read(path)
 		if err != nil {
 			return nil, nil, fmt.Errorf("diagnosis.knowledge-files: %w", err)
 		}

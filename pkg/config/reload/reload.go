@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/triflow/triflow/internal/textfile"
 )
 
 // Value is a value loaded from files. If a reload fails, for example because related files are
@@ -26,7 +28,7 @@ type Value[T any] struct {
 	failing bool
 }
 
-// ReadFunc reads a file and registers it as a dependency of the value.
+// ReadFunc reads and decodes a text file, and registers it as a dependency of the value.
 type ReadFunc func(path string) ([]byte, error)
 
 // fileStamp detects changes to a file. It follows symbolic links, as used by mounted secrets.
@@ -109,7 +111,7 @@ func (v *Value[T]) reload() error {
 		}
 
 		files = append(files, s)
-		return os.ReadFile(path)
+		return textfile.ReadUnchecked(path)
 	})
 	if err != nil {
 		return fmt.Errorf("read %q: %w", paths, err)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/triflow/triflow/internal/textfile"
 	"github.com/triflow/triflow/services/ingestion/internal/receipt"
 )
 
@@ -59,7 +60,7 @@ func readKey(path string) ([]byte, error) {
 		return nil, fmt.Errorf("key file %s: permissions %04o are too open, use 0600", path, mode)
 	}
 
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadUnchecked(path)
 	if err != nil {
 		return nil, fmt.Errorf("read key file: %w", err)
 	}

@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/internal/ctxtime"
+	"github.com/triflow/triflow/internal/textfile"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
@@ -65,7 +65,7 @@ type file string
 func (f file) String() string { return string(f) }
 
 func (f file) read() (text []byte, version string, err error) {
-	text, err = os.ReadFile(string(f))
+	text, err = textfile.ReadUnchecked(string(f))
 	sum := sha256.Sum256(text)
 	return text, hex.EncodeToString(sum[:6]), err
 }
