@@ -59,6 +59,10 @@ func readLeaves(in io.Reader) (t localize.Table, err error) {
 		return t, table.Header.Errorf("no rows follow the header")
 	}
 
+	if rows, err = withRepeatedLabels(rows); err != nil {
+		return t, err
+	}
+
 	t.Leaves, err = withoutTotals(rows)
 	return t, err
 }

@@ -72,3 +72,32 @@ func TestRowWithAMissingAttributeIsKeptUnlessItIsATotal(t *testing.T) {
 		require.Len(t, got.Leaves, wantLeaves, text)
 	}
 }
+
+func TestPivotTableGivesTheLeavesOfACleanFile(t *testing.T) {
+	const header = "zone,host,version,actual,expected\n"
+
+	want, err := readLeaves(strings.NewReader(header + "north,a,1,1,2\nnorth,a,2,3,4\nnorth,b,1,5,6\nsouth,a,1,7,8\nsouth,a,2,9,10\n"))
+	require.NoError(t, err)
+
+	for name, rows := range map[string]string{
+		"plain":  "north,a,1,1,2\n,,2,3,4\n,b,1,5,6\nsouth,a,1,7,8\n,,2,9,10\n",
+		"totals": "north,a,1,1,2\n,,2,3,4\n,a Total,,4,6\n,b,1,5,6\nnorth Total,,,9,12\nsouth,a,1,7,8\n,,2,9,10\nGrand Total,,,25,30\n",
+	} {
+		got, err := readLeaves(strings.NewReader(header + rows))
+		require.NoError(t, err, name)
+		require.Equal(t, want, got, name)
+	}
+}
+
+func TestEmptyFirstLabelIsAMissingValueOrAnErrorOutsideAPivotTable(t *testing.T) {
+	const header = "zone,host,actual,expected\n"
+
+	for _, rows := range []string{"north,a,1,2\nnorth,b,3,4\n,c,5,9\n", "north,a,1,2\nsouth,a,3,4\n,a,5,9\n"} {
+		got, err := readLeaves(strings.NewReader(header + rows))
+		require.NoError(t, err)
+		require.Empty(t, got.Leaves[2].Values[0])
+	}
+
+	_, err := readLeaves(strings.NewReader(header + "north,a,1,2\n,b,3,4\nsouth,c,5,9\n"))
+	require.ErrorContains(t, err, "line 3: an empty label may repeat the label above")
+}

@@ -23,6 +23,7 @@ type seriesFile struct {
 
 	table         *csvtable.Table
 	numbers       csvtable.Numbers
+	times         csvtable.Times
 	timeColumn    int
 	valueColumns  []int
 	isNewestFirst bool
@@ -47,6 +48,9 @@ func readSeries(in io.Reader) (*seriesFile, error) {
 	if hasTime(table.Header, f.timeColumn) || len(table.Header.Cells) < 2 {
 		return nil, table.Header.Errorf("expected the header timestamp,value[,value...]")
 	}
+
+	f.times = table.Times(f.timeColumn)
+
 	if err := f.checkTimes(); err != nil {
 		return nil, err
 	}
@@ -59,12 +63,7 @@ func readSeries(in io.Reader) (*seriesFile, error) {
 }
 
 func hasTime(row csvtable.Row, column int) bool {
-	if column >= len(row.Cells) {
-		return false
-	}
-
-	_, ok := csvtable.ParseTime(row.Cells[column])
-	return ok
+	return column < len(row.Cells) && csvtable.IsTime(row.Cells[column])
 }
 
 // isSeriesHeader reports whether a row of names precedes rows with times. A row with a number is data, even
@@ -104,7 +103,7 @@ func findTimeColumn(header, first csvtable.Row) int {
 func (f *seriesFile) dataRows() iter.Seq2[csvtable.Row, error] {
 	return func(yield func(csvtable.Row, error) bool) {
 		for row, err := range f.table.Rows() {
-			isTotal := err == nil && !hasTime(row, f.timeColumn) && slices.ContainsFunc(row.Cells, csvtable.IsTotalLabel)
+			isTotal := err == nil && slices.ContainsFunc(row.Cells, csvtable.IsTotalLabel) && !hasTime(row, f.timeColumn)
 			if !isTotal && !yield(row, err) {
 				return
 			}
@@ -127,9 +126,9 @@ func (f *seriesFile) checkTimes() error {
 			return err
 		}
 
-		t, ok := csvtable.ParseTime(row.Cells[f.timeColumn])
-		if !ok {
-			return row.Errorf("timestamp must be RFC 3339, YYYY-MM-DD hh:mm:ss or Unix time, from 1678 to 2261, got %.40q", row.Cells[f.timeColumn])
+		t, err := f.times.Parse(row)
+		if err != nil {
+			return err
 		}
 
 		switch {
@@ -191,8 +190,25 @@ func (f *seriesFile) findValueColumns() error {
 	}
 
 	if len(f.Columns) == 0 {
-		return header.Errorf("none of the columns %q has a number", f.Ignored)
+		return cmp.Or(f.findUnit(), header.Errorf("none of the columns %q has a number", f.Ignored))
 	}
+	return nil
+}
+
+// findUnit returns an error for the first value that has a unit, or nil.
+func (f *seriesFile) findUnit() error {
+	for row, err := range f.dataRows() {
+		if err != nil {
+			return err
+		}
+
+		for column := range row.Cells {
+			if err := csvtable.CheckUnit(f.table.Header, row, column); err != nil && column != f.timeColumn {
+				return err
+			}
+		}
+	}
+
 	return nil
 }
 
@@ -204,7 +220,7 @@ func (f *seriesFile) Points() iter.Seq2[scoredRow, error] {
 
 		for row := range f.oldestFirst() {
 			point := scoredRow{Line: row.Line, Timestamp: row.Cells[f.timeColumn], Values: values}
-			point.Time, _ = csvtable.ParseTime(point.Timestamp) // readSeries has checked it
+			point.Time, _ = f.times.Parse(row) // readSeries has checked it
 
 			for i, column := range f.valueColumns {
 				v, err := f.numbers.Parse(row, column)

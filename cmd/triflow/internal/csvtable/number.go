@@ -1,6 +1,7 @@
 package csvtable
 
 import (
+	"cmp"
 	"math"
 	"regexp"
 	"strconv"
@@ -13,6 +14,8 @@ var (
 	withDecimalComma = regexp.MustCompile(`^[-+]?(\d*|[1-9]\d{0,2}(\.\d{3})+)(,\d+)?([eE][-+]?\d+)?$`)
 	// withSpaces matches a number whose thousands are separated by spaces.
 	withSpaces = regexp.MustCompile(`^[-+]?\d{1,3}(\p{Zs}\d{3})+([.,]\d+)?$`)
+	// withUnit matches a number that a currency precedes or a unit follows, as in "$12" and "1219.3 ms".
+	withUnit = regexp.MustCompile(`^[-+]?(?:(\p{Sc})\p{Zs}?[-+]?\d[\d.,]*|\d[\d.,]*\p{Zs}?([\pL\p{Sc}%°/]+))$`)
 )
 
 // Numbers parses the numbers of a table, which all have the same decimal separator. It is safe for concurrent use.
@@ -90,11 +93,23 @@ func (n Numbers) Parse(row Row, column int) (float64, error) {
 	case ok:
 		return v, nil
 	case !IsNumber(cell):
-		return 0, row.Errorf("column %q must be a number, got %.40q", name, cell)
+		return 0, cmp.Or(CheckUnit(n.header, row, column), row.Errorf("column %q must be a number, got %.40q", name, cell))
 	case n.decimal == 0:
 		return 0, row.Errorf("column %q: the comma in %.40q may separate thousands or decimals; use a decimal point and no other separator", name, cell)
 	}
 	return 0, row.Errorf("column %q must have the decimal separator %q like earlier numbers, got %.40q", name, n.decimal, cell)
+}
+
+// CheckUnit returns an error that names the line and the unit if a cell is a number with a unit. Such
+// numbers are not read, because the unit can change between rows, as from ms to s.
+func CheckUnit(header, row Row, column int) error {
+	match := withUnit.FindStringSubmatch(row.Cells[column])
+	if match == nil {
+		return nil
+	}
+
+	return row.Errorf("column %q has the unit %.10q in %.40q; export plain numbers (in Grafana, turn off \"Formatted data\")",
+		header.Cells[column], match[1]+match[2], row.Cells[column])
 }
 
 // isMissing recognizes how databases, spreadsheets, R and Python write a missing value.

@@ -13,9 +13,9 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/triflow/triflow/internal/textfile"
 )
 
 // headRows is the number of rows, other than empty ones, in which the separator and the header are sought.
@@ -67,7 +67,7 @@ type Table struct {
 // Read reads a whole file. The header is the first row for which isHeader, given that row and some of the
 // following ones, returns true. Without one, it is the first row that has the usual number of cells.
 func Read(in io.Reader, isHeader func(row Row, following []Row) bool) (*Table, error) {
-	text, err := io.ReadAll(transform.NewReader(in, transform.Chain(unicode.BOMOverride(transform.Nop), norm.NFC)))
+	text, err := io.ReadAll(norm.NFC.Reader(textfile.NewReader(in)))
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +75,10 @@ func Read(in io.Reader, isHeader func(row Row, following []Row) bool) (*Table, e
 	// Package csv does not end a line at a carriage return alone.
 	if bytes.ContainsRune(text, '\r') {
 		text = bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
+	}
+
+	if err := textfile.Validate(text); err != nil {
+		return nil, err
 	}
 
 	t := &Table{text: text, separator: findSeparator(text)}

@@ -130,14 +130,68 @@ func TestFormsOfOneTime(t *testing.T) {
 			want.In(time.FixedZone("", 7200)).Format("2006-01-02 15:04:05.000-07"), want.Format("2006-01-02 15:04:05.000 UTC"),
 			fmt.Sprintf("%.3f", float64(want.UnixMilli())/1e3), fmt.Sprint(want.UnixMilli()), fmt.Sprint(want.UnixMicro()), fmt.Sprint(want.UnixNano()),
 		} {
-			got, ok := ParseTime(cell)
-			require.True(t, ok, cell)
-			require.WithinDuration(t, want, got, time.Microsecond, cell)
+			got, err := readTimes(cell)
+			require.NoError(t, err, cell)
+			require.WithinDuration(t, want, got[0], time.Microsecond, cell)
 		}
 	})
 
-	for _, cell := range []string{"04/03/2026 10:00", "202603041000", "20260304100000", "NaN", ""} {
-		_, ok := ParseTime(cell)
-		require.False(t, ok, cell)
+	for _, cell := range []string{"31/31/2026 10:00", "2026-03-04 25:00", "202603041000", "20260304100000", "1.2.10", "NaN", ""} {
+		require.False(t, IsTime(cell), cell)
+	}
+}
+
+func readTimes(cells ...string) (times []time.Time, err error) {
+	table, err := Read(strings.NewReader("time\tvalue\n"+strings.Join(cells, "\t1\n")+"\t1\n"), func(Row, []Row) bool { return true })
+	if err != nil {
+		return nil, err
+	}
+
+	parser := table.Times(0)
+
+	for row := range table.Rows() {
+		t, err := parser.Parse(row)
+		if err != nil {
+			return nil, err
+		}
+
+		times = append(times, t)
+	}
+
+	return times, nil
+}
+
+func TestUnambiguousDatesAreAccepted(t *testing.T) {
+	want := time.Date(2026, time.March, 4, 13, 5, 0, 0, time.UTC)
+
+	for _, column := range [][]string{
+		{"04.03.2026 13:05"},
+		{"4.3.2026, 13:05:00"},
+		{"04.03.26 13:05"},
+		{"4 Mar 2026 13:05"},
+		{"04-Mar-26 13:05"},
+		{"March 4, 2026 1:05\u202fPM"},
+		{"3/4/2026 1:05:00 PM", "3/13/2026 9:00:00 AM"},
+		{"3/4/26 13:05", "3/13/26 9:00"},
+		{"04/03/2026 13:05", "13/03/2026 09:00"},
+	} {
+		got, err := readTimes(column...)
+		require.NoError(t, err, column)
+		require.Equal(t, want, got[0], column)
+	}
+
+	got, err := readTimes("3/3/2026")
+	require.NoError(t, err)
+	require.Equal(t, time.Date(2026, time.March, 3, 0, 0, 0, 0, time.UTC), got[0])
+}
+
+func TestAmbiguousDatesAreRefusedWithTheCause(t *testing.T) {
+	for want, column := range map[string][]string{
+		`line 3: the date in "3/4/2026" may be 3 April 2026 or 4 March 2026`:   {"3/3/2026", "3/4/2026"},
+		`line 2: the date in "14/03/26" may be 14 March 2026 or 26 March 2014`: {"14/03/26"},
+		`line 3: the date in "3/14/2026" must have the order day, month, year`: {"13/3/2026", "3/14/2026"},
+	} {
+		_, err := readTimes(column...)
+		require.ErrorContains(t, err, want)
 	}
 }
