@@ -44,6 +44,11 @@ func (w *Writer) WriteTraces(traces *tracev1.TracesData) error {
 }
 
 func (w *Writer) writeSpan(from origin, span *tracev1.Span) error {
+	// Backends store a duration. Without a start, the end that they derive from it is in 1970.
+	if span.StartTimeUnixNano == 0 {
+		span.EndTimeUnixNano = 0
+	}
+
 	// In Zipkin's model, a client and a server span share their ID. A later copy may complete a span.
 	key := xxhash.Sum64(fmt.Appendf(nil, "%s%s%d %d %d", span.TraceId, span.SpanId, span.Kind, span.StartTimeUnixNano, span.EndTimeUnixNano))
 	if _, isDuplicate := w.seenSpans[key]; isDuplicate {

@@ -62,8 +62,22 @@ func NewWriter(emit func(otlp.Signal, []byte) error) *Writer {
 	}
 }
 
-// Extent returns the times of the earliest and the latest item. Both are zero if there is none.
+// Extent returns the times of the earliest and the latest item. Both are zero if no item has a time.
 func (w *Writer) Extent() (first, last time.Time) { return w.first, w.last }
+
+// extend adds the time of an item to the extent, unless it is the Unix epoch, which stands for a missing time.
+func (w *Writer) extend(at time.Time) {
+	if at.UnixNano() == 0 {
+		return
+	}
+
+	if w.first.IsZero() || at.Before(w.first) {
+		w.first = at
+	}
+	if at.After(w.last) {
+		w.last = at
+	}
+}
 
 // Items returns the number of items so far, including duplicate spans.
 func (w *Writer) Items() int { return w.items }
@@ -79,12 +93,7 @@ func (w *Writer) write(signal otlp.Signal, from origin, at time.Time, item proto
 	}
 
 	w.items++
-	if w.first.IsZero() || at.Before(w.first) {
-		w.first = at
-	}
-	if at.After(w.last) {
-		w.last = at
-	}
+	w.extend(at)
 
 	key := batchKey{signal: signal, unixSecond: at.Unix()}
 	batch := w.batches[key]

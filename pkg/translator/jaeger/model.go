@@ -37,7 +37,7 @@ type Span struct {
 	OperationName string      `json:"operationName"`
 	References    []Reference `json:"references"`
 	StartTime     uint64      `json:"startTime"`
-	Duration      uint64      `json:"duration"`
+	Duration      *uint64     `json:"duration"` // nil if it is missing; always written
 	Tags          []Tag       `json:"tags"`
 	Logs          []Log       `json:"logs"`
 	ProcessID     string      `json:"processID"`

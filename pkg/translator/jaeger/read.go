@@ -139,10 +139,19 @@ func parseID(text string, size int) []byte {
 // microsToNanos saturates so that the sum of two results cannot overflow.
 func microsToNanos(us uint64) uint64 { return min(us, math.MaxUint64/2000) * 1000 }
 
+// endUnixNano returns 0, which OTLP has for an unknown time, unless s has both a start and a duration.
+func (s *Span) endUnixNano() uint64 {
+	if s.StartTime == 0 || s.Duration == nil {
+		return 0
+	}
+
+	return microsToNanos(s.StartTime) + microsToNanos(*s.Duration)
+}
+
 func (s *Span) otlp() (*tracev1.Span, scopeKey) {
 	out := &tracev1.Span{
 		TraceId: parseID(s.TraceID, 16), SpanId: parseID(s.SpanID, 8), ParentSpanId: parseID(s.ParentSpanID, 8),
-		Name: s.OperationName, StartTimeUnixNano: microsToNanos(s.StartTime), EndTimeUnixNano: microsToNanos(s.StartTime) + microsToNanos(s.Duration),
+		Name: s.OperationName, StartTimeUnixNano: microsToNanos(s.StartTime), EndTimeUnixNano: s.endUnixNano(),
 		Flags: s.Flags & 1, Kind: tracev1.Span_SPAN_KIND_INTERNAL, Status: new(tracev1.Status),
 	}
 	parent := s.parent()

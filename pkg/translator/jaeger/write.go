@@ -113,8 +113,10 @@ func FromOTLP(s *tracev1.Span, scope *commonv1.InstrumentationScope) Span {
 		TraceID: TraceID(s.GetTraceId()), SpanID: hex.EncodeToString(s.GetSpanId()), Flags: s.GetFlags() & 1, OperationName: s.GetName(),
 		StartTime: s.GetStartTimeUnixNano() / 1000, References: references(s), Tags: SpanTags(s, scope), Logs: make([]Log, len(s.GetEvents())),
 	}
+
+	out.Duration = new(uint64)
 	if s.GetEndTimeUnixNano() > s.GetStartTimeUnixNano() && s.GetStartTimeUnixNano() > 0 {
-		out.Duration = (s.GetEndTimeUnixNano() - s.GetStartTimeUnixNano()) / 1000
+		*out.Duration = (s.GetEndTimeUnixNano() - s.GetStartTimeUnixNano()) / 1000
 	}
 
 	for i, e := range s.GetEvents() {
