@@ -5,9 +5,12 @@ import (
 	"encoding/json/jsontext"
 	"errors"
 	"fmt"
+	"unicode/utf8"
 
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/triflow/triflow/internal/textfile"
 )
 
 const (
@@ -24,8 +27,6 @@ const (
 
 	whitespace = " \t\r\n"
 	brackets   = "{["
-	// byteOrderMark begins the UTF-8 files of some Windows programs.
-	byteOrderMark = "\ufeff"
 )
 
 // ErrTooLarge reports data that exceeds MaxBytes.
@@ -35,7 +36,7 @@ var errUnknownFormat = errors.New("unknown format: expected JSON or protobuf, op
 
 // HasKnownStart reports whether head, the first few KiB of a file, can be the start of a record.
 func HasKnownStart(head []byte) bool {
-	head = bytes.TrimPrefix(head, []byte(byteOrderMark))
+	head = textfile.Decode(head)
 
 	text := bytes.TrimLeft(head, whitespace)
 	if len(text) == 0 || isLengthStart(text[0]) {
@@ -88,8 +89,6 @@ func (s *scanner) scan() {
 			s.skipDamage(s.frame())
 		case s.in.atAny(whitespace):
 			s.in.discard(1)
-		case bytes.HasPrefix(head, []byte(byteOrderMark)):
-			s.in.discard(len(byteOrderMark))
 		case s.in.atAny(brackets):
 			s.skipDamage(s.document())
 		case isCompressed(head):
@@ -176,6 +175,10 @@ func (s *scanner) document() error {
 		return err
 	}
 
+	if s.file.invalidText == "" && !utf8.Valid(text) {
+		s.file.invalidText = fmt.Sprintf("line %d%s", s.in.newlines+textfile.FirstInvalidLine(text), s.origin)
+	}
+
 	s.file.position = s.linePosition
 	if err := s.addJSON(text); err != nil {
 		s.file.addDamage(s.linePosition(), "an invalid record", err)
@@ -241,7 +244,7 @@ func (s *scanner) stream() error {
 	}
 	defer out.Close()
 
-	content := scanner{Reader: s.Reader, in: &source{r: out}, layer: s.layer + 1, origin: origin}
+	content := scanner{Reader: s.Reader, in: &source{r: textfile.NewReader(out)}, layer: s.layer + 1, origin: origin}
 	content.scan()
 
 	err = content.in.readError()

@@ -18,6 +18,8 @@ type fileState struct {
 	// firstDamage is the error for a file without a valid record.
 	firstDamage error
 	listed      []string
+	// invalidText is the position of the first JSON that is not UTF-8, or "". Applications also log such bytes, so its record is kept.
+	invalidText string
 }
 
 func (f *fileState) addDamage(position, skipped string, cause error) {
@@ -46,9 +48,14 @@ func (f *fileState) list(position, skipped string, cause error) {
 }
 
 func (f *fileState) warnings() []string {
-	omitted := f.damagedRecords + f.damagedStreams - len(f.listed)
-	if omitted == 0 {
-		return f.listed
+	warnings := f.listed
+
+	if omitted := f.damagedRecords + f.damagedStreams - len(f.listed); omitted > 0 {
+		warnings = append(warnings, fmt.Sprintf("skipped damaged data at %d more positions", omitted))
 	}
-	return append(f.listed, fmt.Sprintf("skipped damaged data at %d more positions", omitted))
+	if f.invalidText != "" {
+		warnings = append(warnings, f.invalidText+": replaced characters that are not UTF-8; if the file has another encoding, save it as UTF-8")
+	}
+
+	return warnings
 }

@@ -65,6 +65,8 @@ func TestDamagedRecordIsSkipped(t *testing.T) {
 		"wrong type":           {file: line(1) + `{"resourceSpans":3}` + line(2), warnings: "^line 2: skipped an invalid record.*$"},
 		"indented document":    {file: line(1) + "{\n \"a\": [\n  {},\n" + line(2), warnings: "^line 2: skipped 16 bytes.*$"},
 		"byte order mark":      {file: "\ufeff" + line(1) + line(2), warnings: "^$"},
+		"compressed UTF-16":    {file: gzipStream("\xff\xfe" + strings.Join(strings.Split(line(1)+line(2), ""), "\x00") + "\x00"), warnings: "^$"},
+		"Windows-1252":         {file: line(1) + "{\n\"a\": \"\xfc\"," + line(2)[1:], warnings: "^line 3: replaced characters .* save it as UTF-8$"},
 		"zeros before lines":   {file: zeros + line(1) + line(2), warnings: "^$"},
 		"zeros before frames":  {file: zeros + one + two, warnings: "^$"},
 		"zeros before zstd":    {file: zeros + zstdStream(10, line(1), line(2)), warnings: "^$"},

@@ -18,7 +18,9 @@ const (
 	scopesField    = 2
 	itemsField     = 2
 
+	spanIDField          = 2
 	spanStartField       = 7
+	spanEndField         = 8
 	logTimeField         = 1
 	logObservedTimeField = 11
 	metricNameField      = 1
@@ -90,41 +92,6 @@ func items(request []byte) iter.Seq[[]byte] {
 			}
 		}
 	}
-}
-
-// FirstUnixNano returns the time of the first item that has one, or 0. For a span it is the start.
-func (r Request) FirstUnixNano() uint64 {
-	for item := range items(r.Body) {
-		var at uint64
-		switch r.Signal {
-		case otlp.SignalTraces:
-			at = fixed64(item, spanStartField)
-		case otlp.SignalLogs:
-			at = fixed64(item, logTimeField)
-			if at == 0 {
-				at = fixed64(item, logObservedTimeField)
-			}
-		case otlp.SignalMetrics:
-			at = firstPointTime(item)
-		}
-
-		if at != 0 {
-			return at
-		}
-	}
-
-	return 0
-}
-
-func firstPointTime(metric []byte) uint64 {
-	for dataField := protowire.Number(gaugeField); dataField <= summaryField; dataField++ {
-		for data := range fields(metric, dataField, protowire.BytesType) {
-			for point := range fields(data, pointsField, protowire.BytesType) {
-				return fixed64(point, pointTimeField)
-			}
-		}
-	}
-	return 0
 }
 
 func fixed64(message []byte, number protowire.Number) uint64 {

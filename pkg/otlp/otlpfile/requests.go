@@ -8,9 +8,7 @@ import (
 	"io"
 	"slices"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
+	"github.com/triflow/triflow/internal/textfile"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/jsonreader"
 	"github.com/triflow/triflow/pkg/translator/convert"
@@ -69,10 +67,8 @@ func (r *Reader) Read(file io.Reader) (warnings []string, err error) {
 	r.file = fileState{}
 	earlierItems := r.exports.Items()
 
-	// Windows PowerShell writes redirected output as UTF-16. No binary format begins with a byte order mark.
-	decoded := transform.NewReader(file, unicode.BOMOverride(transform.Nop))
-
-	s := scanner{Reader: r, in: &source{r: decoded}}
+	// No binary format begins with a byte order mark.
+	s := scanner{Reader: r, in: &source{r: textfile.NewReader(file)}}
 	s.scan()
 
 	if err := cmp.Or(r.file.err, s.in.readError()); err != nil {
