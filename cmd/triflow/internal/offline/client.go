@@ -53,7 +53,7 @@ func Send(ctx context.Context, services Services, in *Input, progress *Progress)
 
 	err = in.requests.merge(func(r otlpfile.Request) error {
 		at := time.Unix(0, int64(r.FirstUnixNano()))
-		if err := in.observe(r, at); err != nil {
+		if err := in.sampling.observe(r); err != nil {
 			return fmt.Errorf("read %s: %w", r.Signal, err)
 		}
 		if err := s.send(ctx, r, at); err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/backend"
 	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/internal/textfile"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp"
@@ -43,12 +44,15 @@ type Input struct {
 	// invalid counts the rejected items of the current file or backend.
 	invalid        int
 	invalidExample string
+	// untimed counts the spans of the current file or backend whose duration is unknown.
+	untimed   int
+	untimedID string
 
 	// isConverted is set if telemetry came from a backend or its exports.
 	isConverted bool
 
-	// Send fills these.
-	extents  [otlp.SignalMetrics + 1]backend.Range
+	extents [otlp.SignalMetrics + 1]backend.Range
+	// Send fills sampling.
 	sampling *samplingCheck
 }
 
@@ -118,8 +122,7 @@ func (in *Input) withReason(err error) error {
 // Close removes the temporary file.
 func (in *Input) Close() error { return in.requests.close() }
 
-// Extent returns the approximate time range of the spans, or else of the metrics or logs. It is valid
-// after Send.
+// Extent returns the approximate time range of the spans, or else of the metrics or logs.
 func (in *Input) Extent() backend.Range {
 	return cmp.Or(in.extents[otlp.SignalTraces], in.extents[otlp.SignalMetrics], in.extents[otlp.SignalLogs])
 }
@@ -136,20 +139,25 @@ func (in *Input) Contents() string {
 		items = phrase.Plural(float64(in.sampling.spans), "span")
 	}
 
-	const dateAndTime = "2006-01-02, 15:04"
-
 	start, end := extent.Start.UTC(), extent.End.UTC()
+
+	clock := "15:04"
+	if start.Truncate(time.Minute).Equal(end.Truncate(time.Minute)) {
+		clock = time.TimeOnly
+	}
+
+	dateAndTime := "2006-01-02, " + clock
 
 	endLayout := dateAndTime
 	if start.Format(time.DateOnly) == end.Format(time.DateOnly) {
-		endLayout = "15:04"
+		endLayout = clock
 	}
 
 	return fmt.Sprintf("Read %s from %s to %s UTC.\n", items, start.Format(dateAndTime), end.Format(endLayout))
 }
 
 // UnreadSignals names the signals that the backends or their exports did not supply. The services may
-// send them elsewhere. It returns nil for OTLP files, and is valid after Send.
+// send them elsewhere. It returns nil for OTLP files.
 func (in *Input) UnreadSignals() (names []string) {
 	for signal, extent := range in.extents {
 		if in.isConverted && extent.Start.IsZero() {
@@ -163,14 +171,21 @@ func (in *Input) UnreadSignals() (names []string) {
 // ranges of the known faults. It is valid after Send.
 func (in *Input) SamplingWarning(faults []backend.Range) string { return in.sampling.warning(faults) }
 
-// observe must be called in the order of at, which is the time of r.
-func (in *Input) observe(r otlpfile.Request, at time.Time) error {
-	if at.UnixNano() != 0 {
-		extent := &in.extents[r.Signal]
-		extent.Start = cmp.Or(extent.Start, at)
-		extent.End = at.Add(eventtime.Step)
+// extend adds the times of a request to the extent of its signal.
+func (in *Input) extend(r otlpfile.Request) {
+	first, last := r.Extent()
+	if first == 0 {
+		return
 	}
-	return in.sampling.observe(r)
+
+	extent := &in.extents[r.Signal]
+
+	if start := time.Unix(0, int64(first)); extent.Start.IsZero() || start.Before(extent.Start) {
+		extent.Start = start
+	}
+	if end := time.Unix(0, int64(last)).Add(eventtime.Step); end.After(extent.End) {
+		extent.End = end
+	}
 }
 
 // inputFile is a file to read.
@@ -304,7 +319,7 @@ func isOneDocument(path string) bool {
 	}
 	defer file.Close()
 
-	in := jsontext.NewDecoder(file, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	in := jsontext.NewDecoder(textfile.NewReader(file), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	if err := in.SkipValue(); err != nil {
 		return false
 	}
@@ -351,8 +366,15 @@ func (in *Input) warnOfInvalidItems(source string) {
 		in.Warnings = append(in.Warnings, fmt.Sprintf("%s: skipped %d invalid items, such as %s", source, in.invalid, in.invalidExample))
 	}
 
+	if in.untimed > 0 {
+		in.Warnings = append(in.Warnings, fmt.Sprintf("%s: %s without a valid start time or duration, such as %s",
+			source, phrase.Plural(float64(in.untimed), "span"), in.untimedID))
+	}
+
 	in.invalid = 0
 	in.invalidExample = ""
+	in.untimed = 0
+	in.untimedID = ""
 }
 
 // addConverted validates and adds a protobuf request.
@@ -373,6 +395,12 @@ func (in *Input) addRequest(r otlpfile.Request) error {
 			in.invalidExample = rejection.Path + ": " + rejection.Text
 		}
 	}
+
+	untimed, untimedID := r.UntimedSpans()
+	in.untimed += untimed
+	in.untimedID = cmp.Or(in.untimedID, untimedID)
+
+	in.extend(r)
 
 	parts, err := otlp.Split(r.Signal, r.Body, otlp.Limits{Bytes: maxRequestBytes})
 	if err != nil {

@@ -72,7 +72,7 @@ func TestReadErrors(t *testing.T) {
 }
 
 func TestReadDropsSpansThatSeveralExportsContain(t *testing.T) {
-	const export = `{"data":[{"processes":{},"spans":[{"traceID":"1","spanID":"1","operationName":"GET","startTime":1767225600000000}]}]}`
+	const export = `{"data":[{"processes":{},"spans":[{"traceID":"1","spanID":"1","operationName":"GET","startTime":1767225600000000,"duration":1}]}]}`
 
 	in, err := readDir(t, map[string]string{"cart.json": export, "web.json": export})
 	require.NoError(t, err)
@@ -90,4 +90,15 @@ func TestReadFailsIfEveryItemIsInvalid(t *testing.T) {
 	in, err := readDir(t, map[string]string{"a.json": invalid, "b.json": logsAt(1)})
 	require.NoError(t, err)
 	require.Len(t, in.Warnings, 1)
+}
+
+func TestContentsCoverAllItemsOfARequest(t *testing.T) {
+	for lastSecond, want := range map[int]string{20: "from 2026-01-01, 00:00:00 to 00:00:25 UTC", 240: "from 2026-01-01, 00:00 to 00:04 UTC"} {
+		const start = 1767225600
+
+		in, err := readDir(t, map[string]string{"a.json": fmt.Sprintf(
+			`{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"timeUnixNano":"%d000000000"},{},{"timeUnixNano":"%d000000000"}]}]}]}`, start+lastSecond, start)})
+		require.NoError(t, err)
+		require.Contains(t, in.Contents(), want)
+	}
 }
