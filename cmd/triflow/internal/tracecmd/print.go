@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/flame"
 	"github.com/triflow/triflow/pkg/trace/order"
@@ -59,7 +60,12 @@ func (p *tracePrinter) table(title, head string, n int, row func(i int) string) 
 	}
 
 	for i := range min(n, p.lines) {
-		fmt.Fprintln(w, "  "+row(i))
+		cells := strings.Split(row(i), "\t")
+		for j, cell := range cells {
+			cells[j] = cli.SingleLine(cell)
+		}
+
+		fmt.Fprintln(w, "  "+strings.Join(cells, "\t"))
 	}
 
 	err := w.Flush()
@@ -83,7 +89,8 @@ func (p *tracePrinter) trace(t *recording.Trace) {
 	if t.Tree.Start != 0 {
 		started = time.Unix(0, int64(t.Tree.Start)).UTC().Format(time.RFC3339Nano)
 	}
-	p.line("trace %s: %s, %s, spans: %d, started %s", t.ID, t.Frame(first), formatNanos(t.Tree.End-t.Tree.Start), len(t.Spans), started)
+	p.line("trace %s: %s, %s, spans: %d, started %s", t.ID, cli.SingleLine(t.Frame(first).String()),
+		formatNanos(t.Tree.End-t.Tree.Start), len(t.Spans), started)
 	p.clocks(t)
 	p.spans(t)
 	path := t.Path()

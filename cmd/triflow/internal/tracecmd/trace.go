@@ -63,13 +63,16 @@ func (c *Trace) Run(ctx context.Context, k *kong.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if len(traces) == 0 && len(rejected) > 0 {
+		return fmt.Errorf("no valid trace in %s: %s: %s", strings.Join(c.Files, ", "), rejected[0].Path, rejected[0].Text)
+	}
 	if len(traces) == 0 {
 		return fmt.Errorf("no trace in %s", strings.Join(c.Files, ", "))
 	}
 
 	p := tracePrinter{out: out, lines: c.Lines, width: terminalWidth(out)}
 	for _, r := range rejected {
-		p.line("%d spans rejected: %s: %s", r.Items, r.Path, r.Text)
+		p.line("%d spans rejected: %s: %s", r.Items, r.Path, cli.SingleLine(r.Text))
 	}
 
 	for _, t := range slowest(traces, c.Traces) {

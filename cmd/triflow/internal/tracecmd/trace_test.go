@@ -210,3 +210,23 @@ func TestTraceReadsExports(t *testing.T) {
 		})
 	}
 }
+
+func writeZipkinSpan(t *testing.T, fields string) string {
+	path := filepath.Join(t.TempDir(), "trace.json")
+	require.NoError(t, os.WriteFile(path, []byte(`[{"traceId": "0000000000000001", "id": "0000000000000001", "duration": 1000, `+fields+`}]`), 0o600))
+
+	return path
+}
+
+func TestControlCharactersInANameAreEscaped(t *testing.T) {
+	code, stdout, stderr := triflow("trace", writeZipkinSpan(t, `"timestamp": 1767225600000000, "name": "\u001b[32mGET\ncart"`))
+	require.Zero(t, code, stderr)
+	require.Contains(t, stdout, `\x1b[32mGET cart`)
+	require.NotRegexp(t, "\x1b|\ncart", stdout)
+}
+
+func TestErrorSaysWhyAllSpansAreInvalid(t *testing.T) {
+	code, _, stderr := triflow("trace", writeZipkinSpan(t, `"timestamp": "n/a"`))
+	require.NotZero(t, code)
+	require.Regexp(t, `no valid trace in .*\[0\]\.timestamp`, stderr)
+}
