@@ -66,6 +66,10 @@ func (d *document) reportViolations(c *jsonschema.Compiler, e *jsonschema.Valida
 func describeViolation(e *jsonschema.ValidationError, schema *jsonschema.Schema) string {
 	switch k := e.ErrorKind.(type) {
 	case *kind.Enum:
+		if k.Got == nil {
+			return fmt.Sprintf("must be one of %v, got no value", k.Want)
+		}
+
 		return fmt.Sprintf("must be one of %v, got %q", k.Want, fmt.Sprint(k.Got))
 	case *kind.Type:
 		return fmt.Sprintf("must be of type %s, got %s", strings.Join(k.Want, " or "), k.Got)
