@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -18,6 +17,7 @@ import (
 
 	openai "github.com/sashabaranov/go-openai"
 
+	"github.com/triflow/triflow/internal/textfile"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/opinion"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -82,7 +82,7 @@ func (c Config) ReadKey() (string, error) {
 		return "", nil
 	}
 
-	text, err := os.ReadFile(c.KeyFile)
+	text, err := textfile.Read(c.KeyFile)
 	if err != nil {
 		return "", fmt.Errorf("diagnosis.model-key-file: %w", err)
 	}
@@ -145,9 +145,24 @@ func (c Config) Send(ctx context.Context, prompt string) (Reply, error) {
 		return reply, errors.New("the model refused to answer")
 	}
 
-	reply.Text = withoutKey(resp.Choices[0].Message.Content, key)
+	reply.Text = withoutKey(answerText(resp.Choices[0].Message), key)
 
 	return reply, nil
+}
+
+// answerText returns the content of a message. A reasoning model may send a list of parts, of which only the texts are the answer.
+func answerText(m openai.ChatCompletionMessage) string {
+	var text strings.Builder
+
+	text.WriteString(m.Content)
+
+	for _, part := range m.MultiContent {
+		if part.Type == openai.ChatMessagePartTypeText {
+			text.WriteString(part.Text)
+		}
+	}
+
+	return text.String()
 }
 
 // describe returns the reason for a failed request.

@@ -122,3 +122,24 @@ func TestValidate(t *testing.T) {
 	require.NoError(t, Config{}.Validate())
 	require.Error(t, Config{Tenants: []string{"default"}}.CheckTenant("default"))
 }
+
+func TestAnswerInPartsIsJoinedWithoutItsReasoning(t *testing.T) {
+	cfg := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"choices":[{"message":{"content":[
+			{"type":"thinking","thinking":[{"type":"text","text":"Let me see."}]},
+			{"type":"text","text":"because "},{"type":"text","text":"`+key+`"}]}}]}`)
+	})
+
+	reply, err := cfg.Send(t.Context(), "why?")
+	require.NoError(t, err)
+	require.Equal(t, "because ***", reply.Text)
+}
+
+func TestKeyFileMayBeUTF16(t *testing.T) {
+	cfg := Config{KeyFile: filepath.Join(t.TempDir(), "key")}
+	require.NoError(t, os.WriteFile(cfg.KeyFile, []byte("\xff\xfek\x001\x00\r\x00\n\x00"), 0o600))
+
+	got, err := cfg.ReadKey()
+	require.NoError(t, err)
+	require.Equal(t, "k1", got)
+}
