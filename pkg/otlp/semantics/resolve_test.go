@@ -212,3 +212,18 @@ func TestRatiosHaveADenominator(t *testing.T) {
 		}
 	}
 }
+
+func TestVolumesHaveTheSameStatesInBothSpellings(t *testing.T) {
+	for _, prefix := range []string{"k8s.volume.", "k8s.pod.volume."} {
+		for _, typeKey := range []string{"k8s.volume.type", "k8s.pod.volume.type"} {
+			claim := resolve(prefix + "available " + typeKey + "=persistentVolumeClaim")
+
+			require.Equal(t, Status, claim.Class)
+			require.Len(t, claim.States, 2)
+			require.Equal(t, "full_disk", claim.States[0].Symptom)
+			require.Equal(t, Ignored, resolve(prefix+"available "+typeKey+"=secret").Class)
+		}
+
+		require.Equal(t, Status, resolve(prefix+"capacity").Class)
+	}
+}

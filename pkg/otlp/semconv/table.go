@@ -152,8 +152,8 @@ var spellings = [...][]string{
 	K8sContainerName:        {"k8s.container.name"},
 	K8sLastTerminatedReason: {"k8s.container.status.last_terminated_reason"},
 	K8sVolumeClaimName:      {"k8s.persistentvolumeclaim.name"},
-	K8sVolumeName:           {"k8s.volume.name"},
-	K8sVolumeType:           {"k8s.volume.type"},
+	K8sVolumeName:           {"k8s.volume.name", "k8s.pod.volume.name"}, // the second is newer than the Go SDK
+	K8sVolumeType:           {"k8s.volume.type", "k8s.pod.volume.type"}, // the second is newer than the Go SDK
 
 	// Peers and networks. The spellings peer.hostname and peer.port are from OpenTracing.
 	PeerService:      {"server.service.name", "service.peer.name", "peer.service"},

@@ -148,6 +148,14 @@ metrics:
     states:
       - {symptom: full_disk, of: k8s.volume.capacity, below: 0.02, for: 2m}
       - {symptom: filling_disk, of: k8s.volume.capacity, below: 0.25, zero_within: 4h, for: 5m}
+  - source: &conventions https://opentelemetry.io/docs/specs/semconv/system/k8s-metrics/
+    names: [k8s.pod.volume.available]
+    class: status
+    ignore: {k8s.pod.volume.type: configMap|secret|downwardAPI|projected}
+    states:
+      - {symptom: full_disk, of: k8s.pod.volume.capacity, below: 0.02, for: 2m}
+      - {symptom: filling_disk, of: k8s.pod.volume.capacity, below: 0.25, zero_within: 4h, for: 5m}
+  - {source: *conventions, names: [k8s.pod.volume.capacity], class: status}
   - source: *kubelet
     names: [k8s.node.filesystem.available]
     class: status
