@@ -12,6 +12,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 )
 
 // Descriptor holds the properties of an OTLP metric that its Prometheus series omit. It is
@@ -96,14 +97,19 @@ func (d *Descriptor) Temporality(delta bool) Temporality {
 }
 
 // distinguishingKeys are resource attributes that distinguish the series of one entity, with their labels.
-var distinguishingKeys = []struct{ key, label string }{
-	{key: "k8s.container.name", label: "k8s_container_name"},
-	{key: "k8s.container.status.last_terminated_reason", label: "k8s_container_status_last_terminated_reason"},
-	{key: "k8s.persistentvolumeclaim.name", label: "k8s_persistentvolumeclaim_name"},
-	{key: "k8s.volume.name", label: "k8s_volume_name"},
-	{key: "k8s.volume.type", label: "k8s_volume_type"},
-	{key: "rabbitmq.queue.name", label: "rabbitmq_queue_name"},
-	{key: "tlscheck.target", label: "tlscheck_target"},
+var distinguishingKeys = withLabels(
+	[]string{"k8s.container.name", "k8s.container.status.last_terminated_reason", "rabbitmq.queue.name", "tlscheck.target"},
+	semconv.K8sVolumeClaimName.Keys(), semconv.K8sVolumeName.Keys(), semconv.K8sVolumeType.Keys(),
+)
+
+type labeledKey struct{ key, label string }
+
+func withLabels(lists ...[]string) (all []labeledKey) {
+	for _, key := range slices.Concat(lists...) {
+		all = append(all, labeledKey{key: key, label: strings.ReplaceAll(key, ".", "_")})
+	}
+
+	return all
 }
 
 // Attributes returns the point attributes of a series with its distinguishingKeys, and the labels of
