@@ -100,11 +100,17 @@ func maskList(field string, items []any, leaf LeafFunc, maskItem func(string, an
 	return masked
 }
 
+// proxyConfiguration matches the annotations of ingress controllers whose values are snippets or headers. Their
+// syntax is unknown, so a credential in them cannot be recognized.
+var proxyConfiguration = regexp.MustCompile(`/(.*(snippets?|set-header|re(quest|sponse)-headers)$|conditions\.)`)
+
 // memberRule returns the function that masks a member of an object. The object is the value of field or
 // an item of it, and has the given name, if any.
 func memberRule(field, key, name string) func(string) string {
 	switch {
 	case field == "binaryData", strings.HasSuffix(key, "/last-applied-configuration"):
+		return maskAll
+	case field == "annotations" && proxyConfiguration.MatchString(key):
 		return maskAll
 	case field == "data", field == "annotations", field == "volumeAttributes", field == "options" && name == "":
 		return func(s string) string { return Value(key, s) }
