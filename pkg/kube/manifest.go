@@ -72,6 +72,10 @@ func Desired(kind string, manifest map[string]any) map[string]any {
 		delete(desired, field)
 	}
 
+	if HasRoutingAnnotations(kind) {
+		desired["metadata"] = routingMetadata(manifest)
+	}
+
 	// The scheduler and admission read the metadata of these kinds.
 	switch kind {
 	case "Node":

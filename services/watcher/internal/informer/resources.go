@@ -2,11 +2,9 @@ package informer
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
@@ -95,15 +93,10 @@ func Discover(ctx context.Context, client rest.Interface, kind schema.GroupVersi
 		return Resource{}, fmt.Errorf("list the resources of %s: %w", kind.GroupVersion(), err)
 	}
 
-	var list metav1.APIResourceList
-	if err := json.Unmarshal(data, &list); err != nil {
-		return Resource{}, fmt.Errorf("decode the resources of %s: %w", kind.GroupVersion(), err)
+	r, err := kube.FindResource(data, kind.GroupVersion().String(), kind.Kind)
+	if err != nil {
+		return Resource{}, err
 	}
 
-	for _, r := range list.APIResources {
-		if r.Kind == kind.Kind && !strings.Contains(r.Name, "/") {
-			return Resource{Kind: r.Kind, Prefix: prefix, Name: r.Name, Global: !r.Namespaced}, nil
-		}
-	}
-	return Resource{}, fmt.Errorf("%s has no kind %s", kind.GroupVersion(), kind.Kind)
+	return Resource{Kind: r.Kind, Prefix: prefix, Name: r.Name, Global: !r.Namespaced}, nil
 }

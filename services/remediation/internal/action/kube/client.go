@@ -105,11 +105,14 @@ func (a address) prefix() string {
 	return "/api/" + a.APIVersion
 }
 
-// resource returns the plural of the kind. That is the name of all built-in resources, and of nearly all custom ones.
-func (a address) resource() string {
+// builtInResource returns the plural of the kind, which is the name of each built-in resource.
+func (a address) builtInResource() string {
 	plural, _ := meta.UnsafeGuessKindToResource(schema.GroupVersionKind{Kind: a.Kind})
 	return plural.Resource
 }
+
+// mayBeCustom reports whether a custom resource definition may serve the kind. The group of a definition must have a dot.
+func (a address) mayBeCustom() bool { return strings.Contains(a.APIVersion, ".") }
 
 // cluster accesses the API server on behalf of the tenant in the context.
 type cluster struct {
@@ -142,7 +145,13 @@ func newClient(kubeconfig string) (*rest.RESTClient, error) {
 func (c *cluster) authorize(ctx context.Context, at address) error {
 	id := tenant.FromContext(ctx)
 
-	switch resource := at.resource(); {
+	// A custom resource may also have the kind Node or Namespace.
+	resource := at.builtInResource()
+	if at.mayBeCustom() && resource != "secrets" {
+		resource = ""
+	}
+
+	switch {
 	case resource == "secrets":
 		return refused("Triflow does not read or change Secrets")
 	case resource == "nodes" && !slices.Contains(c.cfg.NodeTenants, id):
@@ -155,6 +164,29 @@ func (c *cluster) authorize(ctx context.Context, at address) error {
 		return refused("namespace %q is not in remediation.kube-namespaces for tenant %s", cmp.Or(at.Namespace, at.Name), id)
 	}
 	return nil
+}
+
+// resourceOf returns the name of the resource in the path of an object. It is refused, and is not
+// mistaken for a missing object, if the API server does not serve the kind.
+func (c *cluster) resourceOf(ctx context.Context, at address) (string, error) {
+	if !at.mayBeCustom() {
+		return at.builtInResource(), nil
+	}
+
+	response, err := c.client.Get().MaxRetries(0).AbsPath(at.prefix()).DoRaw(ctx)
+	if apierrors.IsNotFound(err) {
+		return "", refused("the API server does not serve %s", at.APIVersion)
+	}
+	if err != nil {
+		return "", fmt.Errorf("list the resources of %s: %w", at.APIVersion, err)
+	}
+
+	resource, err := watched.FindResource(response, at.APIVersion, at.Kind)
+	if err != nil {
+		return "", refused("%v", err)
+	}
+
+	return resource.Name, nil
 }
 
 // do is like send for an object whose kind has a constant in this package.
@@ -173,9 +205,14 @@ func (c *cluster) send(ctx context.Context, method string, at address, out any, 
 		return err
 	}
 
+	resource, err := c.resourceOf(ctx, at)
+	if err != nil {
+		return err
+	}
+
 	// Automatic retries would skip the read that must precede each write.
 	r := at.ref
-	req := c.client.Verb(method).MaxRetries(0).AbsPath(at.prefix()).NamespaceIfScoped(r.Namespace, r.Namespace != "").Resource(at.resource())
+	req := c.client.Verb(method).MaxRetries(0).AbsPath(at.prefix()).NamespaceIfScoped(r.Namespace, r.Namespace != "").Resource(resource)
 
 	if r.Name != "" && !at.inCollection {
 		req.Name(r.Name)

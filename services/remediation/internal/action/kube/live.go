@@ -42,11 +42,24 @@ func (o *liveObject) manifest() map[string]any {
 
 // state identifies the desired state of o. It is empty if o is nil or is being deleted.
 func (o *liveObject) state() string {
+	return objectSnapshot{HasRoutingAnnotations: true}.stateOf(o)
+}
+
+// stateOf is like liveObject.state, for a comparison with the states in s.
+func (s objectSnapshot) stateOf(o *liveObject) string {
 	if o == nil || o.DeletionTimestamp != nil {
 		return ""
 	}
 
 	desired := runtime.DeepCopyJSON(watched.Desired(o.Kind, o.manifest()))
+
+	// An object without annotations and an object with only a deployment tool's annotations have the same state.
+	if watched.HasRoutingAnnotations(o.Kind) {
+		annotations, _, _ := unstructured.NestedMap(desired, "metadata", "annotations")
+		if len(annotations) == 0 || !s.HasRoutingAnnotations {
+			delete(desired, "metadata")
+		}
+	}
 
 	// An autoscaler may set the replica count at any time.
 	if o.ref().isWorkload() {

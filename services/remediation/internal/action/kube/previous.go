@@ -155,7 +155,7 @@ func applyReport(o *liveObject, e *diagnosisv1.Change) (map[string]any, error) {
 // that is not masked.
 func applyPatch(o *liveObject, operations []objectdiff.Operation) (manifest map[string]any, err error) {
 	data, dataErr := json.Marshal(o.manifest())
-	encoded, encodeErr := json.Marshal(operations)
+	encoded, encodeErr := json.Marshal(withMetadataMaps(operations, o))
 	patch, decodeErr := jsonpatch.DecodePatch(encoded)
 
 	if err := errors.Join(dataErr, encodeErr, decodeErr); err != nil {

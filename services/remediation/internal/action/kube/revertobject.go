@@ -34,6 +34,8 @@ type objectSnapshot struct {
 	// Before and After are the results of liveObject.state before and after the step. They are equal if someone else has
 	// reverted the edit, and only the reloads remain.
 	Before, After string
+	// HasRoutingAnnotations is false in the stored steps whose states omit the annotations of an Ingress or a Service.
+	HasRoutingAnnotations bool `json:",omitempty"`
 	// Writers is the result of liveObject.writers before the step.
 	Writers     string
 	Write, Undo seal.Value
@@ -108,6 +110,7 @@ func (a revertObject) planWrite(ctx context.Context, v *objectRevert) (step *rem
 	}
 
 	s = objectSnapshot{APIVersion: v.at.APIVersion, Before: v.current.state(), After: v.current.state(), Writers: v.current.writers()}
+	s.HasRoutingAnnotations = watched.HasRoutingAnnotations(v.at.Kind)
 	write, undo := v.writes()
 	result := v.current
 

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	watched "github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/kube/objectdiff"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/remediation/internal/action"
 	"github.com/triflow/triflow/services/remediation/internal/action/kube/seal"
@@ -338,4 +339,97 @@ func TestIntegrationRevertKeepsObjectThatPodsRequire(t *testing.T) {
 		_, err := f.dryRun(revertKind)
 		return err != nil && strings.Contains(err.Error(), "the revert removes ConfigMap settings")
 	})
+}
+
+const annotatedIngress = `{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: web, annotations: {%s}},
+  spec: {defaultBackend: {service: {name: cart, port: {number: 80}}}}}`
+
+func TestIntegrationRevertsTheAnnotationsOfAnIngress(t *testing.T) {
+	t.Parallel()
+
+	const rewrite = "nginx.ingress.kubernetes.io/rewrite-target"
+
+	for name, tc := range map[string]struct{ before, patch string }{
+		"changed with the spec": {before: rewrite + ": /a", patch: "{metadata: {annotations: {" + rewrite + ": /b}}, spec: {defaultBackend: {service: {name: other}}}}"},
+		"first annotation":      {patch: "metadata: {annotations: {" + rewrite + ": /b}}"},
+		"last annotation":       {before: rewrite + ": /a", patch: "metadata: {annotations: null}"},
+		"next to Helm's":        {before: rewrite + ": /a, meta.helm.sh/release-name: shop", patch: "metadata: {annotations: {" + rewrite + ": null}}"},
+	} {
+		for _, keepsHistory := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, "/history=", keepsHistory), func(t *testing.T) {
+				f := newFixture(t, kindDeployment)
+				f.keepsHistory = keepsHistory
+				f.deploy(v1)
+				f.apply(fmt.Sprintf(annotatedIngress, tc.before))
+
+				r := f.object("Ingress", "web")
+				good := f.find(r).Annotations
+				f.implicate(r, "", func() { f.patchAs("ann", r, tc.patch) })
+				bad := f.find(r).Annotations
+
+				p := f.plan(revertKind)
+				p.run()
+				require.Equal(t, good, f.find(r).Annotations)
+
+				require.NoError(t, p.undo())
+				require.Equal(t, bad, f.find(r).Annotations)
+			})
+		}
+	}
+}
+
+func TestStoredStepWithoutAnnotationsStillRecognizesItsIngress(t *testing.T) {
+	spec := map[string]any{"ingressClassName": "nginx"}
+	metadata := map[string]any{"name": "web", "annotations": map[string]any{"nginx.ingress.kubernetes.io/rewrite-target": "/"}}
+	o := &liveObject{Kind: "Ingress", raw: map[string]any{"metadata": metadata, "spec": spec}}
+
+	stored := objectSnapshot{After: digest(map[string]any{"spec": spec})}
+	require.Equal(t, stored.After, stored.stateOf(o))
+	require.NotEqual(t, stored.After, o.state())
+}
+
+func TestIntegrationFindsACustomResourceWithAnIrregularPlural(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+
+	f.apply(`{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: gateways},
+  rules: [{apiGroups: [mesh.example.com], resources: [gateways], verbs: [get, create]}]}`)
+	f.apply(`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: gateways}, roleRef: {kind: Role, name: gateways},
+  subjects: [{kind: ServiceAccount, namespace: triflow, name: triflow-remediation}]}`)
+
+	at := address{ref: f.object("Gateway", "edge"), APIVersion: "mesh.example.com/v1"}
+
+	_, err := f.cluster.findObject(t.Context(), at)
+	require.ErrorIs(t, err, action.ErrRefused, "an unknown kind is not a missing object")
+
+	require.NoError(t, shared.Apply(t.Context(), "", `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gateways.mesh.example.com},
+  spec: {group: mesh.example.com, scope: Namespaced, names: {kind: Gateway, plural: gateways},
+    versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`))
+
+	manifest := map[string]any{"apiVersion": at.APIVersion, "kind": at.Kind, "metadata": map[string]any{"name": at.Name}}
+
+	f.await(func() bool {
+		_, err := f.cluster.create(t.Context(), persist, at, manifest)
+		return err == nil
+	})
+
+	found, err := f.cluster.findObject(t.Context(), at)
+	require.NoError(t, err)
+	require.Equal(t, at.ref, found.ref())
+}
+
+func TestCustomResourceOfTheKindNodeNeedsAnAllowedNamespace(t *testing.T) {
+	c := &cluster{cfg: Config{Namespaces: []string{"shop"}, NodeTenants: []string{tenant.Default}}}
+
+	err := c.authorize(t.Context(), address{ref: ref{Kind: kindNode, Namespace: "storage", Name: "a"}, APIVersion: "longhorn.io/v1beta2"})
+	require.ErrorContains(t, err, `namespace "storage" is not in remediation.kube-namespaces`)
+}
+
+func TestRestoredAnnotationKeepsTheAnnotationsAddedSince(t *testing.T) {
+	o := new(liveObject)
+	require.NoError(t, o.UnmarshalJSON([]byte(`{"kind": "Ingress", "metadata": {"name": "web", "annotations": {"meta.helm.sh/release-name": "shop"}}}`)))
+
+	manifest, err := applyPatch(o, []objectdiff.Operation{{Op: "add", Path: "/metadata/annotations", Value: map[string]any{"lb.example/timeout": "60"}}})
+	require.NoError(t, err)
+	require.Equal(t, "shop", text(manifest, "metadata", "annotations", "meta.helm.sh/release-name"))
+	require.Equal(t, "60", text(manifest, "metadata", "annotations", "lb.example/timeout"))
 }

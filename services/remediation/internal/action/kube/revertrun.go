@@ -50,7 +50,7 @@ func (a revertObject) Check(ctx context.Context, call action.Call) (*remediation
 
 // precondition checks that the step can be applied to o, which is nil if the object does not exist.
 func (a revertObject) precondition(ctx context.Context, c objectCall, o *liveObject) (*remediationv1.BlastRadius, error) {
-	if o.state() != c.Before || o.writers() != c.Writers {
+	if c.stateOf(o) != c.Before || o.writers() != c.Writers {
 		return nil, changed("%s was modified after the dry run", c.at.ref)
 	}
 
@@ -119,7 +119,7 @@ func (a revertObject) Undo(ctx context.Context, call action.Call) (string, error
 func (a revertObject) move(ctx context.Context, c objectCall, from, to string, s seal.Value, check func(*liveObject) error) (hasWritten bool, err error) {
 	err = retryOnConflict(func() error {
 		o, err := a.findObject(ctx, c.at)
-		if err != nil || o.state() == to {
+		if err != nil || c.stateOf(o) == to {
 			return err
 		}
 
@@ -128,9 +128,9 @@ func (a revertObject) move(ctx context.Context, c objectCall, from, to string, s
 			return err
 		}
 
-		switch isHalfReplaced := o.state() == "" && from != "" && w.Manifest != nil; {
+		switch isHalfReplaced := c.stateOf(o) == "" && from != "" && w.Manifest != nil; {
 		case isHalfReplaced:
-		case o.state() != from:
+		case c.stateOf(o) != from:
 			return changed("%s was modified by another client", c.at.ref)
 		default:
 			if err := check(o); err != nil {
@@ -177,7 +177,7 @@ func (a revertObject) release(ctx context.Context, c objectCall, s seal.Value) e
 
 	return retryOnConflict(func() error {
 		o, err := a.findObject(ctx, c.at)
-		if err != nil || o.state() == "" || c.at.Kind == kindPod {
+		if err != nil || c.stateOf(o) == "" || c.at.Kind == kindPod {
 			return err
 		}
 
@@ -200,9 +200,9 @@ func (a revertObject) Progress(ctx context.Context, call action.Call) (action.Pr
 	switch {
 	case err != nil:
 		return action.Progress{}, err
-	case o.state() != c.After && o == nil:
+	case c.stateOf(o) != c.After && o == nil:
 		return action.Progress{}, changed("%s was deleted during the run", c.at.ref)
-	case o.state() != c.After:
+	case c.stateOf(o) != c.After:
 		return action.Progress{}, changedDuringRun(call, c.at.ref, o)
 	case o != nil && c.After == "":
 		return action.Progress{Detail: fmt.Sprintf("%s waits for its finalizers", c.at.ref)}, nil

@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"encoding/json"
+	"path"
 	"slices"
 	"strings"
 
@@ -64,7 +65,7 @@ func patchWrite(from, to map[string]any) objectWrite {
 
 // operations returns the patch of an update of o.
 func (w objectWrite) operations(o *liveObject) ([]objectdiff.Operation, error) {
-	operations := slices.Clone(w.Patch)
+	operations := withMetadataMaps(w.Patch, o)
 
 	for key, edits := range w.Files {
 		file, err := udiff.Apply(text(o.raw, "data", key), edits)
@@ -75,6 +76,35 @@ func (w objectWrite) operations(o *liveObject) ([]objectdiff.Operation, error) {
 		operations = append(operations, objectdiff.Operation{Op: "replace", Path: "/data/" + key, Value: file})
 	}
 	return operations, nil
+}
+
+// withMetadataMaps returns a copy of a patch that adds labels and annotations to those of o. The API server omits an
+// empty map, and a deployment tool may have created the map since the patch was made.
+func withMetadataMaps(patch []objectdiff.Operation, o *liveObject) (adapted []objectdiff.Operation) {
+	existing := map[string]bool{"/metadata/labels": len(o.Labels) > 0, "/metadata/annotations": len(o.Annotations) > 0}
+
+	for _, operation := range patch {
+		parent := path.Dir(operation.Path)
+		hasParent, isMember := existing[parent]
+		members, isMap := operation.Value.(map[string]any)
+
+		switch {
+		case operation.Op == "add" && isMember && !hasParent:
+			adapted = append(adapted, objectdiff.Operation{Op: "add", Path: parent, Value: map[string]any{}}, operation)
+			existing[parent] = true
+		case operation.Op == "add" && isMap && existing[operation.Path]:
+			additions, _ := objectdiff.Patch(nil, members, isNever)
+
+			for _, addition := range additions {
+				addition.Path = operation.Path + addition.Path
+				adapted = append(adapted, addition)
+			}
+		default:
+			adapted = append(adapted, operation)
+		}
+	}
+
+	return adapted
 }
 
 // replacingWrite returns the write that replaces any object with the one of a manifest, or removes it if manifest is nil.
