@@ -87,6 +87,7 @@ func TestUnusualMessagesOfOtherAppsPreventNeitherPagesNorReplies(t *testing.T) {
 		page := slack.Add(slacktest.Message{BotID: "B1", Attachments: json.RawMessage(`[{"id": "text", "title_link": "https:\/\/t.example\/alerts?fingerprint=a"}]`)})
 
 		f.newScenario("cart").open(warning, planWait)
+		require.Len(t, slack.Messages(), 4)
 		require.Contains(t, slack.Messages()[3].Text, "WARNING")
 
 		f.analyze(a, "disk is full")
@@ -247,7 +248,9 @@ func TestFailureToStoreAPageIsReported(t *testing.T) {
 		unstorable.StartTime = &timestamppb.Timestamp{Seconds: 1e12}
 
 		require.Error(t, f.Observe(t.Context(), []*diagnosisv1.Incident{unstorable}, nil))
+		require.NoError(t, f.ObservePlans(t.Context(), nil))
 		pass(maxBlockedTime)
+		require.Equal(t, []string{tenant.Default}, f.Tenants())
 		f.expect("hook", "triflow.failing.*TriflowNotificationsBlocked")
 
 		f.observe(tenant.Default, 1)

@@ -136,12 +136,12 @@ func (n *Notifier) Close() error {
 	return errors.Join(n.metrics.registration.Unregister(), n.table.Close())
 }
 
-// Tenants returns the sorted tenants that have alerts. They must be observed even if they have no
-// incidents.
+// Tenants returns the sorted tenants that have alerts, or whose events could not be stored. They must be
+// observed even if they have no incidents.
 func (n *Notifier) Tenants() []string {
 	var ids []string
 	for id, o := range n.allOutboxes() {
-		if state, _ := o.state(); len(state.Alerts) > 0 {
+		if state, _ := o.state(); len(state.Alerts) > 0 || o.blockedFor(n.deps.Now()) > 0 {
 			ids = append(ids, id)
 		}
 	}

@@ -149,11 +149,24 @@ func (o *outbox) update(snapshot relay.Snapshot, now time.Time) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
+	err := o.apply(snapshot, now)
+
+	// A snapshot of only the plans follows each failure, and lacks the events that could not be stored.
+	switch {
+	case err != nil:
+		o.failingSince = cmp.Or(o.failingSince, now)
+	case !snapshot.PlansOnly:
+		o.failingSince = time.Time{}
+	}
+
+	return err
+}
+
+// apply implements update. The caller must hold o.mu.
+func (o *outbox) apply(snapshot relay.Snapshot, now time.Time) error {
 	t := o.current.State.Next(snapshot, now)
 	if !t.Changed {
 		o.current.State, o.version = t.State, max(o.version, 1)
-		o.failingSince = time.Time{}
-
 		return nil
 	}
 
@@ -165,7 +178,6 @@ func (o *outbox) update(snapshot relay.Snapshot, now time.Time) error {
 		e.ID = rand.Text()
 		data, err := json.Marshal(e)
 		if err != nil {
-			o.failingSince = cmp.Or(o.failingSince, now)
 			return fmt.Errorf("encode notification: %w", err)
 		}
 
@@ -173,11 +185,9 @@ func (o *outbox) update(snapshot relay.Snapshot, now time.Time) error {
 		next.Next++
 	}
 	if err := o.commit(rows, next); err != nil {
-		o.failingSince = cmp.Or(o.failingSince, now)
 		return err
 	}
 
-	o.failingSince = time.Time{}
 	o.version++
 	return nil
 }
