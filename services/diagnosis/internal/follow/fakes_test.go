@@ -209,7 +209,8 @@ func (f *fakeStores) Edits(context.Context, evidence.Range) ([]evidence.Edit, er
 }
 
 func (f *fakeStores) ForIncident(ctx context.Context, _, _ *diagnosisv1.Incident, _ []string, _ time.Time) *diagnosisv1.Difference {
-	if f.hasSlowFacts && ctx.Err() == nil {
+	// A deadline can have passed before its timer has fired.
+	if deadline, _ := ctx.Deadline(); f.hasSlowFacts && time.Now().Before(deadline) {
 		<-ctx.Done()
 
 		f.expiredReads++
