@@ -60,3 +60,17 @@ func TestSpanWithoutATimeCausesAWarningAndNoPage(t *testing.T) {
 		require.Contains(t, stderr, "1 span without a valid start time or duration, such as 0000000000000001", name)
 	}
 }
+
+func TestOneEarlierRequestIsNoBaseline(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+
+	export := healthyExport(`[%s]`,
+		`{"traceId":"%032[1]x","id":"%016[1]x","name":"GET /cart","kind":"SERVER","localEndpoint":{"serviceName":"web"},%[2]s}`,
+		func(start time.Time) string { return fmt.Sprintf(`"timestamp":%d,"duration":50000`, start.UnixMicro()) },
+		`"timestamp":1772532000000000,"duration":1`)
+
+	code, stdout, stderr := triflow("diagnose", writeRecording(t, []string{export}))
+	require.Zero(t, code, stderr)
+	require.Contains(t, stdout, "No incident")
+}

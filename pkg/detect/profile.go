@@ -276,6 +276,8 @@ func (op *operation) usualCallee() string {
 // route may serve cheap and expensive features, which differ in that owner.
 func (op *operation) usualSeconds(owner string) float64 {
 	switch {
+	case op.Key.Name == "" && op.Total.Count <= 1: // one request may have been a cache hit
+		return 0
 	case op.Key.Name == "":
 		return op.UsualSeconds
 	case op.Total.Count == 0 && op.Key.Detail == "":
