@@ -49,6 +49,9 @@ func HostName(host string) string { return "host " + host }
 // IsUnnamed reports whether e is a store whose address nothing shows.
 func (e *Entity) IsUnnamed() bool { return e.user != nil }
 
+// MayShareScope reports whether nothing shows that two entities are in different namespaces or environments.
+func (e *Entity) MayShareScope(other *Entity) bool { return mayShareScope(e.Service, other.Service) }
+
 // Sender is a resource that has sent a signal.
 type Sender struct {
 	entity.Resource
