@@ -152,6 +152,20 @@ func (h *Harm) Name() string {
 	return nameOf(h.ServiceID) + " (" + h.Operation + ")"
 }
 
+// symptomFormats states the harms that count no requests and have no statement of their own.
+var symptomFormats = map[detect.Kind]string{
+	detect.Failed:      "Requests to %s fail.",
+	detect.Rejected:    "Requests to %s are rejected.",
+	detect.Unanswered:  "Requests to %s get no answer.",
+	detect.Slow:        "Requests to %s are slow.",
+	detect.Unfinished:  "Work of %s begins, but does not end.",
+	detect.Missing:     "%s has fewer requests than usual.",
+	detect.Silence:     "%s has stopped handling requests.",
+	detect.StoppedWork: "Some work of %s has stopped.",
+	detect.SkippedCall: "%s skips a call that it usually makes.",
+	detect.MoreCalls:   "%s makes more calls than usual.",
+}
+
 // String states the harm in one sentence.
 func (h *Harm) String() string {
 	t := &h.Total
@@ -164,7 +178,7 @@ func (h *Harm) String() string {
 	case h.Kind == detect.LostTelemetry:
 		return "The spans of " + nameOf(h.OwnerID) + " are missing."
 	case !h.CountsRequests():
-		return h.Name() + " has the symptom " + strings.ReplaceAll(string(h.Kind), "_", " ") + "."
+		return fmt.Sprintf(cmp.Or(symptomFormats[h.Kind], "%s behaves unusually."), h.Name())
 	case h.Kind == detect.Slow && t.Timed > 0:
 		const format = "%.0f %s took %s on average instead of %s."
 		return fmt.Sprintf(format, t.Timed, h.subject(), phrase.Seconds(t.Mean()), phrase.Seconds(t.UsualMean()))
