@@ -338,7 +338,7 @@ func (c *comparison) reportSilence(a *activity, name string, pauses []pause) {
 	}
 
 	// A replica sends no spans if nothing calls it, but its metrics would continue.
-	symptom := Symptom{Name: Silence, Entity: a.entity, Strength: factorMinor * fact.weight}
+	symptom := Symptom{Name: Silence, Entity: a.entity, Strength: factorMinor * fact.weight, MayBeIdle: last.signal == entity.Traces}
 	if fact.weight == weightSilence {
 		symptom.Strength = 1
 	}

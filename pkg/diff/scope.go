@@ -42,6 +42,9 @@ type Scope struct {
 	// IncludesBackends adds the traced services that the selected ones may use, if none of these has spans or a known user.
 	// That describes a proxy with only logs or metrics. If none of its dependencies is known, it may use any entity.
 	IncludesBackends bool
+	// IncludesSystem adds the entities that may be connected with the selected ones, in either direction. Calls without spans are
+	// invisible, so these are all entities of the same namespace and environment, and the callers in other namespaces.
+	IncludesSystem bool
 }
 
 func (c *comparison) includes(e *identity.Entity) bool { return c.inScope == nil || c.inScope[e] }
@@ -100,6 +103,7 @@ func (c *comparison) applyScope(rows []*row) ([]*row, error) {
 
 		c.includeStoppedProducers(rows, roots)
 		c.includeBackends(roots)
+		c.includeSystem(roots)
 	} else if rows, err = c.applyRoute(rows, roots); err != nil {
 		return nil, err
 	}
@@ -187,13 +191,26 @@ func (c *comparison) includeBackends(roots map[*identity.Entity]bool) {
 		}
 	}
 
-	mayEqual := func(a, b string) bool { return a == b || a == "" || b == "" }
-
 	for _, e := range c.table.Entities() {
 		for root := range roots {
 			mayBeBackend := e.IsTraced || len(root.Dependencies) == 0
 
-			if mayBeBackend && mayEqual(e.Namespace, root.Namespace) && mayEqual(e.Environment, root.Environment) {
+			if mayBeBackend && e.MayShareScope(root) {
+				c.includeWithDependencies(e)
+			}
+		}
+	}
+}
+
+// includeSystem implements Scope.IncludesSystem.
+func (c *comparison) includeSystem(roots map[*identity.Entity]bool) {
+	if !c.Scope.IncludesSystem {
+		return
+	}
+
+	for _, e := range c.table.Entities() {
+		for root := range roots {
+			if _, callsRoot := e.Dependencies[root]; callsRoot || e.MayShareScope(root) {
 				c.includeWithDependencies(e)
 			}
 		}

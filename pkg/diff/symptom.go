@@ -49,6 +49,8 @@ type Symptom struct {
 	IsState bool
 	// IsSaturated is true if Metric shows that the entity has begun to use all of its CPU.
 	IsSaturated bool
+	// MayBeIdle is true if only the spans of a silent replica have stopped, as they do if it gets no requests.
+	MayBeIdle bool
 }
 
 // Step is a statement, route, job or internal span with its figures in the period.
