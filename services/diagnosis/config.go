@@ -25,6 +25,8 @@ type Config struct {
 
 	// RulesFile has the rules of the tenants that have stored none. Only "triflow diagnose" sets it.
 	RulesFile string `kong:"-"`
+	// PagesDir is a directory that gets the bundle of each page, as it was at that time. Only "triflow diagnose" sets it.
+	PagesDir string `kong:"-"`
 
 	// Tests replace the defaults of these.
 	maxIncidents int

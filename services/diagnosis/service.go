@@ -132,7 +132,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 
 	follower, err := follow.New(follow.Deps{
 		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Loops: deps.Stores.Loops, Anomaly: deps.Anomaly,
-		Explainer: explainer, Facts: reader, Store: db, Knowledge: base, Files: files, InputEnd: deps.InputEnd,
+		Explainer: explainer, Facts: reader, Store: db, Knowledge: base, Files: files, InputEnd: deps.InputEnd, PagesDir: cfg.PagesDir,
 	})
 	if err != nil {
 		return nil, errors.Join(err, db.Close())

@@ -181,6 +181,10 @@ func (s *step) apply(ctx context.Context) (err error) {
 
 	s.dispatch(ctx)
 
+	if err := s.writePages(); err != nil {
+		return err
+	}
+
 	// A message must not be stored without its cause or its facts because the process is stopping.
 	return ctx.Err()
 }

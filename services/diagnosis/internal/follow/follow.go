@@ -60,6 +60,8 @@ type Deps struct {
 	Files     []knowledge.File
 	// InputEnd, if set, is closed when a finite input is stored. Run waits for it.
 	InputEnd <-chan struct{}
+	// PagesDir, if set, is an existing directory that gets the bundle of each page.
+	PagesDir string
 }
 
 // Follower maintains the incidents of all tenants. Calls to Step and Run must be serialized; the other methods are safe for
