@@ -28,12 +28,12 @@ func TestCorrectionNeedsANotableFactOfSimilarSize(t *testing.T) {
 	for name, test := range map[string]struct {
 		addedSeconds float64
 		isMinor      bool
-		want         string
+		applies      bool
 	}{
-		"the same fault": {addedSeconds: 0.3, want: "cache"},
-		"far smaller":    {addedSeconds: 0.008, want: "orders"},
-		"far larger":     {addedSeconds: 10, want: "orders"},
-		"not notable":    {addedSeconds: 0.3, isMinor: true, want: "orders"},
+		"the same fault": {addedSeconds: 0.3, applies: true},
+		"far smaller":    {addedSeconds: 0.008},
+		"far larger":     {addedSeconds: 10},
+		"not notable":    {addedSeconds: 0.3, isMinor: true},
 	} {
 		slow := newFact(fact.Spans, fact.CallLatency, "db", 2, from("search"))
 		slow.Key = "db is slow"
@@ -41,7 +41,7 @@ func TestCorrectionNeedsANotableFactOfSimilarSize(t *testing.T) {
 		slow.IsMinor = test.isMinor
 
 		in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", 100), slow)
-		assert.Equal(t, test.want, firstOf(t, in, Model{Examples: []Example{correction}}).Entity, name)
+		assert.Equal(t, test.applies, firstOf(t, in, Model{Examples: []Example{correction}}).Entity == "cache", name)
 	}
 }
 
@@ -56,8 +56,8 @@ func TestCorrectionDoesNotApplyIfItsCauseHasNewFailedCalls(t *testing.T) {
 	for otherKey, applies := range map[string]bool{"refused": true, "orders is slow": false} {
 		correction := Example{Entity: "orders", Kind: knowledge.Unknown, Keys: []string{"breaker is open"}, OtherKeys: []string{otherKey}, IncidentID: "i1"}
 
-		candidates := Rank(in, Model{Examples: []Example{correction}})
-		assert.Equal(t, applies, candidates[0].Scores["corrections"] > 0, otherKey)
+		scores := Scores(in, Model{Examples: []Example{correction}})
+		assert.Equal(t, applies, scores["orders"]["corrections"] > 0, otherKey)
 	}
 }
 

@@ -1,34 +1,129 @@
 package cause
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 )
 
-// feature is one kind of evidence for a cause.
+// feature is one kind of evidence for or against a cause. Its weight is in weights.json.
 type feature struct {
-	name string
-	// weight is the number of points that a score of 1 gives. The weights were chosen, not fitted.
-	// An entity in which all harm begins has 3 points.
-	weight float64
-	score  func(*facts, scores)
+	name  string
+	score func(*facts, scores)
 }
 
+// features is fitted by "make fit", which also prints what each feature is worth. See docs/testing.md.
 var features = []feature{
-	{"charges", 1, charges},
-	{"graph", 2, graph},
-	{"down", 3, down},
-	{"logs", 2, logs},
-	{"metrics", 2.5, metrics},
-	{"mentions", 1, mentions},
-	{"stopped_calls", 2, stoppedCalls},
-	{"changes", 4, changes},
-	{"load", 3, load},
-	{"precedence", 1, precedence},
-	{"corrections", 8, corrections},
+	{"graph", graph},
+	{"failed_calls", harmIn(fact.CallErrors, fact.FailedCalls, fact.Unanswered)},
+	{"slow_calls", harmIn(fact.CallLatency, fact.Transit)},
+	{"store", harmOf(isStore)},
+	{"untraced", harmOf(isUntraced)},
+	{"one_replica", oneReplica},
+	{"down", down},
+	{"changes", changes},
+	{"resources", strongest(isOfResources)},
+	{"logs", logs},
+	{"store_logs", strongest(isLogOfStore)},
+	{"store_metrics", strongest(isMetricOfStore)},
+	{"mentioned", mentioned},
+	{"mentions_other", mentionsOther},
+	{"corrections", corrections},
+	{"candidate", candidate},
+}
+
+// candidate makes each entity a candidate that has a part of the harm or makes harmed calls, or that has any other relevant fact. Its
+// weight compares a candidate with a cause that no fact shows.
+func candidate(fs *facts, s scores) {
+	for _, f := range fs.Facts {
+		if f.Symptom != fact.Working && max(fs.shares[f], f.Strength*fs.reach(f.Entity)) >= minScore {
+			s.add(f.Entity, 1, f)
+		}
+		if f.Caller != "" && fs.shares[f] >= minScore {
+			s.add(f.Caller, 1, f)
+		}
+
+		for _, id := range f.Mentions {
+			s.add(id, 1)
+		}
+	}
+}
+
+// harmIn returns a feature that scores the share of all harm that an entity has in some symptoms.
+func harmIn(symptoms ...fact.Symptom) func(*facts, scores) {
+	return func(fs *facts, s scores) {
+		for _, f := range fs.Facts {
+			if slices.Contains(symptoms, f.Symptom) {
+				s.add(f.Entity, fs.shares[f], f)
+			}
+		}
+	}
+}
+
+// harmOf returns a feature that scores the share of all harm that an entity of some kind has.
+func harmOf(selects func(Entity) bool) func(*facts, scores) {
+	return func(fs *facts, s scores) {
+		for _, f := range fs.Facts {
+			if selects(fs.Entities[f.Entity]) {
+				s.add(f.Entity, fs.shares[f], f)
+			}
+		}
+	}
+}
+
+func isStore(e Entity) bool { return e.Kind == evidence.Database }
+
+func isUntraced(e Entity) bool { return !e.IsTraced }
+
+// oneReplica scores the share of all harm that is confined to some replicas or one version of an entity.
+func oneReplica(fs *facts, s scores) {
+	for _, f := range fs.Facts {
+		if f.Confined != "" {
+			s.add(f.Confined, fs.shares[f], f)
+		}
+	}
+}
+
+// strongest returns a feature that scores the strongest selected fact of an entity, by how much that entity has to do with the harm.
+func strongest(selects func(*facts, *fact.Fact) bool) func(*facts, scores) {
+	return func(fs *facts, s scores) {
+		for _, f := range fs.Facts {
+			if selects(fs, f) {
+				s.raise(f.Entity, f.Strength*fs.reach(f.Entity), f)
+			}
+		}
+	}
+}
+
+func isOfResources(_ *facts, f *fact.Fact) bool {
+	return slices.Contains([]fact.Symptom{fact.CPU, fact.Memory, fact.Disk, fact.Network}, f.Symptom)
+}
+
+func isLogOfStore(fs *facts, f *fact.Fact) bool {
+	return f.Source == fact.Logs && isStore(fs.Entities[f.Entity])
+}
+
+func isMetricOfStore(fs *facts, f *fact.Fact) bool {
+	return f.Source == fact.Metrics && f.Series != nil && isStore(fs.Entities[f.Entity])
+}
+
+// mentioned scores an entity whose address is in an error.
+func mentioned(fs *facts, s scores) {
+	for _, f := range fs.Facts {
+		for _, id := range f.Mentions {
+			s.raise(id, f.Strength, f)
+		}
+	}
+}
+
+// mentionsOther scores an entity whose own errors have the address of another entity. That address may be wrong.
+func mentionsOther(fs *facts, s scores) {
+	for _, f := range fs.Facts {
+		if len(f.Mentions) > 0 && f.Caller == "" {
+			s.raise(f.Entity, f.Strength)
+		}
+	}
 }
 
 // Features returns the names of all features.
@@ -63,23 +158,6 @@ func (s scores) raise(id string, value float64, used ...*fact.Fact) {
 	}
 }
 
-// charges scores the part of the alerts' harm that arises in an entity. Work that waits or stops counts half, and so do
-// errors that name an entity without spans.
-func charges(fs *facts, s scores) {
-	total := fs.shareOf((*fact.Fact).IsAlert)
-
-	for _, f := range fs.where((*fact.Fact).IsAlert) {
-		share := fs.shares[f] / total
-		blamesUntraced := slices.ContainsFunc(f.Mentions, func(id string) bool { return !fs.Entities[id].IsTraced })
-
-		if f.Symptom == fact.PoolWait || f.Symptom == fact.Unfinished || f.Symptom == fact.TrafficDown || blamesUntraced {
-			share /= 2
-		}
-
-		s.add(f.Entity, share, f)
-	}
-}
-
 // down scores an entity that is in a bad state, or that has stopped sending telemetry and answers no calls. A process that has
 // crashed shows both, which counts once.
 func down(fs *facts, s scores) {
@@ -106,18 +184,8 @@ func (fs *facts) answers(silence *fact.Fact) bool {
 	})
 }
 
-// repeatsSpans is the factor for the logs and metrics of a traced entity. These mostly show what its spans do, except that
-// no span shows a limit.
+// repeatsSpans is the factor for the logs of an entity whose harm the spans show too.
 const repeatsSpans = 0.3
-
-func (fs *facts) ownSignal(f *fact.Fact) float64 {
-	value := f.Strength * fs.reach(f.Entity)
-	if fs.Entities[f.Entity].IsTraced && !f.IsSaturated {
-		value *= repeatsSpans
-	}
-
-	return value
-}
 
 // logs scores new error logs, unless their sender blames another entity. A store also logs the errors that its callers have caused.
 func logs(fs *facts, s scores) {
@@ -129,46 +197,12 @@ func logs(fs *facts, s scores) {
 			continue
 		}
 
-		value := fs.ownSignal(f)
-		if !fs.Entities[f.Entity].IsTraced && len(fs.harmedCallers(f.Entity)) > 0 {
+		value := f.Strength * fs.reach(f.Entity)
+		if fs.Entities[f.Entity].IsTraced || len(fs.harmedCallers(f.Entity)) > 0 {
 			value *= repeatsSpans
 		}
 
 		s.raise(f.Entity, value, f)
-	}
-}
-
-// metrics scores the metrics of an entity that have left their usual range.
-func metrics(fs *facts, s scores) {
-	// Traffic, errors, latency and backlogs spread along the calls. A metric of unknown meaning may do so too.
-	factors := map[fact.Symptom]float64{
-		fact.Metric: 0.4, fact.Latency: 0.2, fact.Errors: 0.2, fact.Lag: 0.2, fact.TrafficUp: 0, fact.TrafficDown: 0,
-	}
-
-	for _, f := range fs.Facts {
-		if f.Source != fact.Metrics || f.Series == nil || f.Symptom == fact.Silence {
-			continue
-		}
-
-		factor, isReduced := factors[f.Symptom]
-		if !isReduced {
-			factor = 1
-		}
-
-		s.raise(f.Entity, factor*fs.ownSignal(f), f)
-	}
-}
-
-// mentions scores an entity whose address is in the new errors of a harmed one.
-func mentions(fs *facts, s scores) {
-	for _, f := range fs.Facts {
-		share := fs.shareOf(func(harm *fact.Fact) bool { return harm.Entity == f.Entity || harm.Caller == f.Entity })
-
-		for _, id := range fs.blamedBy(f) {
-			if !fs.hasHarmedCalls(cmp.Or(f.Caller, f.Entity), id) { // these have been charged
-				s.raise(id, f.Strength*share, f)
-			}
-		}
 	}
 }
 
@@ -208,23 +242,6 @@ func (fs *facts) showsFault(id string) bool {
 	})
 }
 
-// stoppedCalls scores a dependency that gets no more calls from a harmed service. A call that hangs, or that cannot connect,
-// often has no span.
-func stoppedCalls(fs *facts, s scores) {
-	for _, f := range fs.Facts {
-		if f.Symptom != fact.TrafficDown || f.Caller == "" {
-			continue
-		}
-
-		// A caller that is down calls nothing.
-		isOfCaller := func(harm *fact.Fact) bool {
-			return harm.Entity == f.Caller && (harm.Symptom != fact.Unanswered || harm.Hangs()) && harm.Symptom != fact.Silence
-		}
-
-		s.raise(f.Entity, f.Strength*fs.shareOf(isOfCaller), f)
-	}
-}
-
 // changes scores an entity that was changed or restarted when the harm began.
 func changes(fs *facts, s scores) {
 	// A fault may also cause a restart, and a restart may be an attempt to fix it.
@@ -245,26 +262,6 @@ func changes(fs *facts, s scores) {
 	}
 }
 
-// load scores a service that has far more requests than usual, or that makes far more calls for each of them, by the harm in
-// itself and in its calls. Requests that a caller has multiplied count for that caller.
-func load(fs *facts, s scores) {
-	// Failures cause retries, whereas load first causes delays.
-	const minFactor = 0.3
-
-	factor := minFactor + (1-minFactor)*fs.shareOf((*fact.Fact).IsDelay)
-
-	for _, f := range fs.Facts {
-		isMultiplied := func(other *fact.Fact) bool { return makesMoreCalls(other) && fs.dependsOn(other.Entity, f.Entity) }
-		addsLoad := makesMoreCalls(f) || f.Symptom == fact.TrafficUp && f.Caller == ""
-
-		if addsLoad && f.IsClear() && !slices.ContainsFunc(fs.Facts, isMultiplied) {
-			s.raise(f.Entity, factor*f.Strength*fs.reach(f.Entity), f)
-		}
-	}
-}
-
-func makesMoreCalls(f *fact.Fact) bool { return f.Symptom == fact.MoreCalls && f.Source == fact.Spans }
-
 // harmedCallers returns the entities whose calls to an entity are harmed.
 func (fs *facts) harmedCallers(id string) (callers []string) {
 	for _, f := range fs.Facts {
@@ -274,51 +271,4 @@ func (fs *facts) harmedCallers(id string) (callers []string) {
 	}
 
 	return callers
-}
-
-// corrections scores the entity to which a user has tied the same facts. The latest correction of a fact applies.
-// Those facts must have a similar size again, and one of them must be notable.
-func corrections(fs *facts, s scores) {
-	isTied := map[string]bool{}
-
-	for _, e := range fs.model.Examples {
-		var (
-			found     float64
-			isNotable bool
-		)
-
-		for _, key := range e.Keys {
-			similar := fs.where(func(f *fact.Fact) bool { return f.Key == key && hasSimilarSize(f, e.Sizes[key]) })
-
-			if !isTied[key] && len(similar) > 0 {
-				found++
-				isNotable = isNotable || slices.ContainsFunc(similar, func(f *fact.Fact) bool { return !f.IsMinor })
-			}
-
-			isTied[key] = true
-		}
-
-		// One common fact does not make two incidents the same.
-		if share := found / float64(max(1, len(e.Keys))); share > 0.5 && isNotable && !fs.hasNewCallHarm(e) {
-			text := fmt.Sprintf("%s for %.0f of these facts in incident %s.", fact.CorrectionPrefix, found, e.IncidentID)
-			s.raise(e.Entity, share, &fact.Fact{Source: fact.Correction, Symptom: fact.Symptom(e.Kind), Entity: e.Entity, Strength: share, Text: text})
-		}
-	}
-}
-
-// hasSimilarSize reports whether a fact is about as large as an earlier one. An unknown size is 0, and fits any other.
-func hasSimilarSize(f *fact.Fact, earlier float64) bool {
-	// maxFactor is a guess. It allows for another load, and for the first seconds of a fault.
-	const maxFactor = 5
-
-	return f.Size == 0 || earlier == 0 || max(f.Size/earlier, earlier/f.Size) <= maxFactor
-}
-
-// hasNewCallHarm reports whether the cause of a correction now makes harmed calls that its incident did not show. Another fault,
-// in their target, then has the same effects.
-func (fs *facts) hasNewCallHarm(e Example) bool {
-	return len(e.OtherKeys) > 0 && slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
-		isNew := f.Key != "" && !slices.Contains(e.Keys, f.Key) && !slices.Contains(e.OtherKeys, f.Key)
-		return isNew && f.Caller == e.Entity && f.Harm > 0 && f.IsClear()
-	})
 }

@@ -20,7 +20,8 @@ const (
 	strongEdge = 0.9
 	// weakEdge leads to an entity that an error names, to a possible dependency that is harmed or down or holds locks, to the
 	// callee whose calls have stopped while requests hang or after it has refused them, to a queue whose messages the requests
-	// lack, to a caller whose requests have stopped, and to a changed caller whose calls are rejected.
+	// lack, to a caller whose requests have stopped, to a changed caller whose calls are rejected, and to an entity whose series
+	// comes first in a Granger test.
 	weakEdge = 0.7
 )
 
@@ -29,18 +30,23 @@ const minExplainingShare = 0.005
 
 // graph scores the part of the harm that has its root in an entity.
 func graph(fs *facts, s scores) {
-	g := fs.causalGraph()
+	precedences := fs.precedences()
+	g := fs.causalGraph(precedences)
 
 	for _, effect := range g.ids {
 		harms := fs.where(func(f *fact.Fact) bool { return f.Entity == effect && fs.shares[f] > 0 })
 		share := fs.shareOf(func(f *fact.Fact) bool { return f.Entity == effect })
 
 		for _, root := range g.roots(effect) {
+			reasons := fs.stoppedMessagesOf(root.id)
+
 			if root.id == effect {
-				s.add(effect, share*root.strength, harms...)
-			} else {
-				s.add(root.id, share*root.strength, fs.stoppedMessagesOf(root.id)...)
+				reasons = harms
+			} else if f := precedences[edge{effect, root.id}]; f != nil {
+				reasons = append(reasons, f)
 			}
+
+			s.add(root.id, share*root.strength, reasons...)
 		}
 	}
 }
@@ -53,7 +59,7 @@ func (fs *facts) stoppedMessagesOf(id string) []*fact.Fact {
 }
 
 // causalGraph returns the graph in which each harmed entity leads to the entities that explain its harm.
-func (fs *facts) causalGraph() *causalGraph {
+func (fs *facts) causalGraph(precedences map[edge]*fact.Fact) *causalGraph {
 	edges := map[edge]float64{}
 
 	for _, f := range fs.Facts {
@@ -67,6 +73,10 @@ func (fs *facts) causalGraph() *causalGraph {
 		for id, strength := range fs.causesOf(f) {
 			edges[edge{f.Entity, id}] += part * strength
 		}
+	}
+
+	for e := range precedences {
+		edges[e] = max(edges[e], weakEdge)
 	}
 
 	return newCausalGraph(edges)

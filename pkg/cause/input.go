@@ -6,11 +6,13 @@
 package cause
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 )
 
 const (
@@ -91,6 +93,7 @@ type facts struct {
 const spanNoise = 2
 
 func newFacts(in Input, m Model) *facts {
+	m.Knowledge = cmp.Or(m.Knowledge, knowledge.Default())
 	fs := &facts{Input: in, model: m, shares: map[*fact.Fact]float64{}, isUsed: map[string]bool{}}
 
 	for _, e := range in.Entities {

@@ -112,6 +112,10 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 			kind = fact.FailedCalls
 		}
 
+		if kind == fact.Unanswered && fs.isBlockedButRunning(f) {
+			kind = fact.Unfinished
+		}
+
 		// Every fault has error logs, so only their texts tell its type.
 		if f.Source != fact.Logs || f.Entity != c.Entity {
 			present.add(kind, f)
@@ -132,6 +136,15 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 	}
 
 	return present
+}
+
+// isBlockedButRunning reports whether unanswered calls only wait for a service that still sends its metrics. It is not down.
+func (fs *facts) isBlockedButRunning(calls *fact.Fact) bool {
+	isDown := func(f *fact.Fact) bool {
+		return f.Entity == calls.Entity && f.IsClear() && (f.Symptom == fact.Silence && f.Source == fact.Metrics || f.Source == fact.State)
+	}
+
+	return calls.Hangs() && fs.Entities[calls.Entity].SendsMetrics && !slices.ContainsFunc(fs.Facts, isDown)
 }
 
 // hasSlowCalls reports whether the delays of the calls from a service to an entity without spans have a relevant part of the harm.

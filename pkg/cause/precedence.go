@@ -20,10 +20,10 @@ const (
 	falseDiscoveryRate = 0.01
 )
 
-// precedence scores an entity whose alerting series predicts the series of another entity, while none predicts it
-// (Granger 1969). Its harm must also begin first, because two series that rise in the same step predict each other by chance.
-// Spans need no such test, because they show who waits for whom.
-func precedence(fs *facts, s scores) {
+// precedences returns an edge, with its fact, to each entity whose alerting series predicts the series of another entity, while none
+// predicts it (Granger 1969). Its harm must also begin first, because two series that rise in the same step predict each other by
+// chance. Spans need no such test, because they show who waits for whom.
+func (fs *facts) precedences() map[edge]*fact.Fact {
 	var tested []*fact.Fact
 
 	for _, f := range fs.Facts {
@@ -37,8 +37,10 @@ func precedence(fs *facts, s scores) {
 
 	links, err := granger.Discover(align(tested), maxLag, falseDiscoveryRate)
 	if err != nil {
-		return // series that cannot be tested are no evidence
+		return nil // series that cannot be tested are no evidence
 	}
+
+	found := map[edge]*fact.Fact{}
 
 	for _, l := range links {
 		isPredicted := slices.ContainsFunc(links, func(other granger.Link) bool { return other.Effect == l.Cause })
@@ -50,8 +52,10 @@ func precedence(fs *facts, s scores) {
 		text := fmt.Sprintf("A Granger test finds the deviation of %s ahead of the deviation of %s (q = %.1g).",
 			entity.ServiceName(first), entity.ServiceName(second), l.Q)
 
-		s.raise(first, 1, &fact.Fact{Source: fact.Detector, Symptom: "precedence", Entity: first, Strength: 1, Text: text})
+		found[edge{second, first}] = &fact.Fact{Source: fact.Detector, Symptom: "precedence", Entity: first, Strength: 1, Text: text}
 	}
+
+	return found
 }
 
 // align resamples the series of some facts at the longest of their intervals, because a series that is sampled more often

@@ -34,24 +34,29 @@ func drawFacts(t *rapid.T) (facts []*fact.Fact) {
 	return facts
 }
 
-// Without examples, the posterior of the network has a closed form: the odds of two entities follow from their points.
-func TestProbabilitiesMatchThePoints(t *testing.T) {
+// Without examples, the posterior of the network has a closed form, which is the model of the fit: the softmax of the weighted scores.
+func TestProbabilitiesMatchTheSoftmax(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := shop(drawFacts(t)...)
 		require.NoError(t, in.Validate())
 
-		candidates := Rank(in, Model{})
+		odds := map[string]float64{}
+		total := 1.0 // the cause is no candidate
 
-		var total float64
+		for id, byFeature := range Scores(in, Model{}) {
+			var sum float64
+			for name, score := range byFeature {
+				sum += Weights()[name] * score
+			}
 
-		for _, c := range candidates {
-			total += c.Probability
-
-			require.NotEmpty(t, c.Facts)
-			require.InDelta(t, logOddsPerPoint*(candidates[0].Points-c.Points), math.Log(candidates[0].Probability/c.Probability), 1e-9)
+			odds[id] = math.Exp(sum)
+			total += odds[id]
 		}
 
-		require.Less(t, total, 1.0)
+		for _, c := range Rank(in, Model{}) {
+			require.NotEmpty(t, c.Facts)
+			require.InDelta(t, odds[c.Entity]/total, c.Probability, 1e-9)
+		}
 	})
 }
 

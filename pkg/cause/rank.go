@@ -2,7 +2,6 @@ package cause
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 
@@ -12,13 +11,8 @@ import (
 )
 
 const (
-	// logOddsPerPoint converts points to evidence. An entity that has all harm and no rival then has a probability of 0.99.
-	logOddsPerPoint = 1.5
-	// ClearLead is the number of points by which the first candidate must exceed the second one to be the answer. That is all
-	// the points of the charges, so that the charges alone never decide.
-	ClearLead = 1.0
-	// minPoints is the evidence below which an entity is no candidate.
-	minPoints = 0.3
+	// minScore is the score below which a feature makes no entity a candidate.
+	minScore = 0.02
 	// maxCandidates limits the result of Rank.
 	maxCandidates = 5
 	// priorExamples is the number of reviewed incidents that the prior of each entity and fault type is worth.
@@ -85,10 +79,8 @@ func (m Model) timesSeen(matches func(entity string, kind knowledge.Kind) bool) 
 // Candidate is an entity that may be the cause.
 type Candidate struct {
 	Entity string
-	// Points is the weighted sum of its scores, and Probability its posterior. The probabilities add up to less than 1.
-	Points, Probability float64
-	// Scores has the points by feature.
-	Scores map[string]float64
+	// Probability is the posterior that it is the cause. The probabilities add up to less than 1.
+	Probability float64
 	// Facts has the facts that speak for the entity, most important first. It is not empty.
 	Facts []*fact.Fact
 	// Share is the part of the harm that has its root in the entity.
@@ -99,33 +91,51 @@ type Candidate struct {
 	Control, OwnSignal *fact.Fact
 }
 
-// Rank returns the most probable causes first. The result is empty if no fact speaks for any entity.
-func Rank(in Input, m Model) []Candidate {
-	m.Knowledge = cmp.Or(m.Knowledge, knowledge.Default())
-	fs := newFacts(in, m)
-
-	byFeature := map[string]scores{}
-	points := map[string]float64{}
+// evaluate returns the scores by feature, and the sorted IDs of the entities for which some fact speaks.
+func (fs *facts) evaluate() (byFeature map[string]scores, ids []string) {
+	byFeature = map[string]scores{}
 
 	for _, f := range features {
 		byFeature[f.name] = scores{}
-		if f.name != m.Disabled {
+		if f.name != fs.model.Disabled {
 			f.score(fs, byFeature[f.name])
 		}
 
 		for id, s := range byFeature[f.name] {
-			points[id] += f.weight * s.value
+			if s.value >= minScore && len(s.facts) > 0 {
+				ids = append(ids, id)
+			}
 		}
 	}
 
-	maps.DeleteFunc(points, func(_ string, p float64) bool { return p < minPoints })
+	return byFeature, slices.Compact(slices.Sorted(slices.Values(ids)))
+}
 
-	ids := slices.Sorted(maps.Keys(points))
+// Scores returns the scores of each candidate by feature, from 0 to 1. The weights are fitted to them.
+func Scores(in Input, m Model) map[string]map[string]float64 {
+	byFeature, ids := newFacts(in, m).evaluate()
+	all := map[string]map[string]float64{}
+
+	for _, id := range ids {
+		all[id] = map[string]float64{}
+
+		for name, s := range byFeature {
+			all[id][name] = s[id].value
+		}
+	}
+
+	return all
+}
+
+// Rank returns the most probable causes first. The result is empty if no fact speaks for any entity.
+func Rank(in Input, m Model) []Candidate {
+	fs := newFacts(in, m)
+	byFeature, ids := fs.evaluate()
 	probabilities := posterior(ids, byFeature, m)
 
 	var candidates []Candidate
 	for n, id := range ids {
-		candidates = append(candidates, Candidate{Entity: id, Points: points[id], Probability: probabilities[n], Share: byFeature["graph"][id].value})
+		candidates = append(candidates, Candidate{Entity: id, Probability: probabilities[n], Share: byFeature["graph"][id].value})
 	}
 
 	slices.SortStableFunc(candidates, func(a, b Candidate) int { return cmp.Compare(b.Probability, a.Probability) })
@@ -135,20 +145,12 @@ func Rank(in Input, m Model) []Candidate {
 		fs.describe(&candidates[n], byFeature)
 	}
 
-	return slices.DeleteFunc(candidates, func(c Candidate) bool { return len(c.Facts) == 0 })
-}
-
-// Lead returns the number of points by which the first candidate exceeds the second one, including their priors.
-func Lead(candidates []Candidate) float64 {
-	if len(candidates) == 1 {
-		return candidates[0].Points
-	}
-
-	return math.Log(candidates[0].Probability/candidates[1].Probability) / logOddsPerPoint
+	return candidates
 }
 
 // posterior returns the probabilities of some entities. In its network, the cause is the parent of one variable for each
-// feature, which is observed to be true. A further state of the cause stands for an entity without telemetry.
+// feature, which is observed to be true. A further state of the cause stands for an entity that is no candidate. With a uniform
+// prior, the result is the softmax of the weighted scores, which is the model that "make fit" fits.
 func posterior(ids []string, byFeature map[string]scores, m Model) []float64 {
 	states := len(ids) + 1
 	uniform, seen := make([]float64, states), make([]float64, states)
@@ -167,11 +169,17 @@ func posterior(ids []string, byFeature map[string]scores, m Model) []float64 {
 	observed := bayesnet.Evidence{}
 
 	for _, f := range features {
-		var table [][]float64
+		weight := Weights()[f.name]
 
-		for _, id := range append(slices.Clip(ids), "") {
-			table = append(table, bernoulli(math.Exp(logOddsPerPoint*f.weight*(byFeature[f.name][id].value-1))))
+		// Only the ratios of the likelihoods matter, so the highest possible likelihood is 1.
+		likelihood := func(score float64) []float64 { return bernoulli(math.Exp(weight*score - max(0, weight))) }
+
+		var table [][]float64
+		for _, id := range ids {
+			table = append(table, likelihood(byFeature[f.name][id].value))
 		}
+
+		table = append(table, likelihood(0))
 
 		observed[must(network.Add([]bayesnet.Variable{cause}, table))] = bernoulli(1)
 	}
@@ -181,23 +189,17 @@ func posterior(ids []string, byFeature map[string]scores, m Model) []float64 {
 
 // describe sets the facts, the label and the witnesses of a candidate.
 func (fs *facts) describe(c *Candidate, byFeature map[string]scores) {
-	c.Scores = map[string]float64{}
 	importance := map[*fact.Fact]float64{}
 
 	for _, f := range features {
-		s, isScored := byFeature[f.name][c.Entity]
-		if !isScored {
-			continue
-		}
-
-		c.Scores[f.name] = f.weight * s.value
+		s := byFeature[f.name][c.Entity]
 
 		for _, used := range s.facts {
 			if _, isListed := importance[used]; !isListed {
 				c.Facts = append(c.Facts, used)
 			}
 
-			importance[used] += f.weight * min(s.value, cmp.Or(fs.shares[used], 1))
+			importance[used] += max(0, Weights()[f.name]) * min(s.value, cmp.Or(fs.shares[used], 1))
 		}
 	}
 

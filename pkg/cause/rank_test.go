@@ -80,31 +80,32 @@ func laggedSeries() []*fact.Fact {
 	}
 }
 
-func TestEachFeatureDecidesACase(t *testing.T) {
+func TestEachFeatureScoresItsEvidence(t *testing.T) {
 	ownErrors := newFact(fact.Ledger, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Key = "errors of orders" })
+	slowQueries := newFact(fact.Ledger, fact.CallLatency, "db", 100, from("orders"))
+	refusal := newFact(fact.Ledger, fact.OwnErrors, "orders", 60, quoting("dial cache:6379", "cache"))
 
-	// The two services have about the same harm, and search a little more.
-	tied := func(facts ...*fact.Fact) []*fact.Fact {
-		return append(facts, newFact(fact.Ledger, fact.SelfTime, "orders", 50), newFact(fact.Ledger, fact.SelfTime, "search", 51))
-	}
-
+	// The fact of each case stands beside healthy calls from web to search.
 	cases := map[string]struct {
-		facts []*fact.Fact
-		want  string
+		fact *fact.Fact
+		want string
 	}{
-		"charges": {[]*fact.Fact{newFact(fact.Ledger, fact.OwnErrors, "orders", 60), newFact(fact.Spans, fact.OwnErrors, "search", 1000), newFact(fact.Ledger, fact.OwnErrors, "search", 0)}, "orders"},
-		"graph":   {[]*fact.Fact{newFact(fact.Detector, fact.Latency, "web", 3), newFact(fact.Detector, fact.Latency, "orders", 2)}, "orders"},
-		"down":    {tied(newFact(fact.Metrics, fact.Silence, "orders", 0)), "orders"},
-		"logs":    {tied(newFact(fact.Logs, fact.ErrorLogs, "orders", 0)), "orders"},
-		"metrics": {[]*fact.Fact{newFact(fact.Ledger, fact.SelfTime, "orders", 50), newFact(fact.Ledger, fact.SelfTime, "search", 51), newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries)}, "orders"},
-		"mentions": {[]*fact.Fact{
-			newFact(fact.Ledger, fact.OwnErrors, "orders", 60, quoting("dial cache:6379", "cache"), func(f *fact.Fact) { f.Strength = 0.8 }),
-		}, "cache"},
-		"stopped_calls": {[]*fact.Fact{newFact(fact.Ledger, fact.Unfinished, "orders", 60), newFact(fact.Spans, fact.TrafficDown, "db", 0, from("orders"), func(f *fact.Fact) { f.Strength = 0.45 }), newFact(fact.Logs, fact.ErrorLogs, "db", 0)}, "db"},
-		"changes":       {tied(newFact(fact.Change, fact.NewVersion, "orders", 0)), "orders"},
-		"load":          {tied(newFact(fact.Spans, fact.TrafficUp, "orders", 0)), "orders"},
-		"precedence":    {laggedSeries(), "orders"},
-		"corrections":   {[]*fact.Fact{ownErrors}, "cache"},
+		"graph":          {ownErrors, "orders"},
+		"failed_calls":   {newFact(fact.Ledger, fact.Unanswered, "orders", 100, from("web")), "orders"},
+		"slow_calls":     {slowQueries, "db"},
+		"store":          {slowQueries, "db"},
+		"untraced":       {slowQueries, "db"},
+		"one_replica":    {newFact(fact.Ledger, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Confined = "orders" }), "orders"},
+		"down":           {newFact(fact.Metrics, fact.Silence, "orders", 0), "orders"},
+		"changes":        {newFact(fact.Change, fact.NewVersion, "orders", 0), "orders"},
+		"resources":      {newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries), "orders"},
+		"logs":           {newFact(fact.Logs, fact.ErrorLogs, "orders", 0), "orders"},
+		"store_logs":     {newFact(fact.Logs, fact.ErrorLogs, "db", 0), "db"},
+		"store_metrics":  {newFact(fact.Metrics, fact.HeldLocks, "db", 0, withSeries), "db"},
+		"mentioned":      {refusal, "cache"},
+		"mentions_other": {refusal, "orders"},
+		"corrections":    {ownErrors, "cache"},
+		"candidate":      {ownErrors, "orders"},
 	}
 
 	model := Model{Examples: []Example{{Entity: "cache", Kind: knowledge.Unknown, Keys: []string{ownErrors.Key}, IncidentID: "i1"}}}
@@ -114,36 +115,41 @@ func TestEachFeatureDecidesACase(t *testing.T) {
 			c, hasCase := cases[name]
 			require.True(t, hasCase, "a new feature needs a case")
 
-			m := Model{}
-			if name == "corrections" {
-				m = model
+			var scored []string
+
+			for id, byFeature := range Scores(shop(c.fact, newFact(fact.Spans, fact.Working, "search", 0, from("web"))), model) {
+				if byFeature[name] > 0 && (name != "candidate" || id != "cache") {
+					scored = append(scored, id)
+				}
 			}
 
-			assert.Equal(t, c.want, firstOf(t, shop(c.facts...), m).Entity)
-
-			m.Disabled = name
-			without := Rank(shop(c.facts...), m)
-			assert.True(t, len(without) == 0 || without[0].Entity != c.want || Lead(without) < ClearLead/20, "another feature decides this case")
+			assert.Equal(t, []string{c.want}, scored)
 		})
 	}
 }
 
-func TestPrecedenceNeedsAnEarlierOnset(t *testing.T) {
-	facts := laggedSeries()
-	facts[1].Onset = facts[0].Onset
+// rootOf returns the entity to which the causal graph leads most of the harm. It does not depend on the weights.
+func rootOf(in Input) (root string) {
+	all := Scores(in, Model{})
 
-	assert.Equal(t, "search", firstOf(t, shop(facts...), Model{}).Entity)
+	for id, byFeature := range all {
+		if root == "" || byFeature["graph"] > all[root]["graph"] {
+			root = id
+		}
+	}
+
+	return root
 }
 
-func TestSaturationOfATracedServiceCountsInFull(t *testing.T) {
-	for isSaturated, want := range map[bool]string{true: "orders", false: "db"} {
-		in := shop(
-			newFact(fact.Ledger, fact.CallLatency, "db", 65, from("orders")), newFact(fact.Ledger, fact.SelfTime, "orders", 35),
-			newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries, func(f *fact.Fact) { f.IsSaturated = isSaturated }),
-		)
+func TestGrangerTestLeadsToTheEarlierOnset(t *testing.T) {
+	facts := laggedSeries()
 
-		assert.Equal(t, want, firstOf(t, in, Model{}).Entity)
-	}
+	first := firstOf(t, shop(facts...), Model{})
+	assert.Equal(t, "orders", first.Entity)
+	assert.True(t, slices.ContainsFunc(first.Facts, func(f *fact.Fact) bool { return f.Symptom == "precedence" }))
+
+	facts[1].Onset = facts[0].Onset
+	assert.Equal(t, "search", rootOf(shop(facts...)))
 }
 
 func TestChangeOfAnUnrelatedEntityIsNoCause(t *testing.T) {
@@ -152,7 +158,6 @@ func TestChangeOfAnUnrelatedEntityIsNoCause(t *testing.T) {
 	candidates := Rank(in, Model{})
 	require.Equal(t, "orders", candidates[0].Entity)
 	assert.Nil(t, candidates[0].Trigger)
-	assert.Greater(t, Lead(candidates), ClearLead)
 }
 
 func TestHarmLeadsToItsRoot(t *testing.T) {
@@ -215,18 +220,10 @@ func TestHarmLeadsToItsRoot(t *testing.T) {
 			},
 			want: "db",
 		},
-		{
-			name: "added requests explain slow queries",
-			facts: []*fact.Fact{
-				newFact(fact.Ledger, fact.CallLatency, "db", 60, from("search")), newFact(fact.Ledger, fact.SelfTime, "search", 40),
-				newFact(fact.Spans, fact.TrafficUp, "web", 0), newFact(fact.Spans, fact.TrafficUp, "search", 0),
-			},
-			want: "search",
-		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			assert.Equal(t, test.want, firstOf(t, shop(test.facts...), Model{}).Entity)
+			assert.Equal(t, test.want, rootOf(shop(test.facts...)))
 		})
 	}
 }
@@ -256,28 +253,20 @@ func TestCallsWithoutAnAddressLeadToTheHarmedStoreOfTheirCaller(t *testing.T) {
 	assert.Equal(t, "db", firstOf(t, in, Model{}).Entity)
 }
 
-func TestChangedCallerIsTheCauseOnlyOfCallsThatWereAnswered(t *testing.T) {
-	rank := func(quote string) []Candidate {
+func TestChangedCallerIsTheRootOnlyOfCallsThatWereAnswered(t *testing.T) {
+	for quote, want := range map[string]string{`column "venue" does not exist`: "orders", "connection refused": "db"} {
 		deploy := newFact(fact.Change, fact.NewVersion, "orders", 0, func(f *fact.Fact) { f.Strength = 0.8 })
-		return Rank(shop(newFact(fact.Ledger, fact.CallErrors, "db", 100, from("orders"), quoting(quote)), deploy), Model{})
+		assert.Equal(t, want, rootOf(shop(newFact(fact.Ledger, fact.CallErrors, "db", 100, from("orders"), quoting(quote)), deploy)))
 	}
-
-	answered := rank(`column "venue" does not exist`)
-	assert.Equal(t, "orders", answered[0].Entity)
-	assert.Greater(t, Lead(answered), ClearLead)
-
-	refused := rank("connection refused")
-	assert.Equal(t, "db", refused[0].Entity)
-	assert.Equal(t, "orders", refused[1].Entity)
 }
 
 func TestCrashedEntityIsDownOnce(t *testing.T) {
 	state, silence := newFact(fact.State, "crash_loop", "orders", 0), newFact(fact.Metrics, fact.Silence, "orders", 0)
 	harm := newFact(fact.Ledger, fact.OwnErrors, "orders", 100)
 
-	alone := firstOf(t, shop(harm, state), Model{}).Scores["down"]
+	alone := Scores(shop(harm, state), Model{})["orders"]["down"]
 	assert.Positive(t, alone)
-	assert.Equal(t, alone, firstOf(t, shop(harm, state, silence), Model{}).Scores["down"])
+	assert.Equal(t, alone, Scores(shop(harm, state, silence), Model{})["orders"]["down"])
 }
 
 func TestStateInAnotherNamespaceExplainsNothing(t *testing.T) {
@@ -302,6 +291,18 @@ func TestFaultTypeComesFromTheKnowledgeBase(t *testing.T) {
 	} {
 		assert.Equal(t, want, firstOf(t, shop(facts...), Model{}).Mechanism.Kind)
 	}
+}
+
+func TestBlockedServiceThatSendsMetricsIsNotDown(t *testing.T) {
+	timeouts := newFact(fact.Ledger, fact.Unanswered, "orders", 100, from("web"), quoting("context deadline exceeded"))
+	timeouts.FailedSeconds = 10
+
+	in := shop(timeouts)
+	in.Entities["orders"] = Entity{Kind: evidence.Service, IsTraced: true, SendsMetrics: true}
+	assert.NotEqual(t, knowledge.Down, firstOf(t, in, Model{}).Mechanism.Kind)
+
+	in.Facts = append(in.Facts, newFact(fact.Metrics, fact.Silence, "orders", 0))
+	assert.Equal(t, knowledge.Down, firstOf(t, in, Model{}).Mechanism.Kind)
 }
 
 func TestOnlyARefusedCallHasAControl(t *testing.T) {
@@ -354,7 +355,7 @@ func TestRefusedCallsOfAnotherServiceExplainNoSlowdown(t *testing.T) {
 		newFact(fact.Spans, fact.CallErrors, "db", 60, from("orders"), func(f *fact.Fact) { f.FailedSeconds = 0.001 }),
 	)
 
-	assert.Equal(t, "web", firstOf(t, in, Model{}).Entity)
+	assert.Equal(t, "web", rootOf(in))
 }
 
 func TestStoreIsOverloadedByTheRequestsOfItsClient(t *testing.T) {

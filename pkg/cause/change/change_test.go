@@ -37,7 +37,8 @@ func TestCausesThatOneEditExplainsAreNoRivals(t *testing.T) {
 	merged := explain(cause("billing", knowledge.DNSFailure, lookupError, 0.34))
 	require.Len(t, merged.Causes, 1)
 	require.Equal(t, "coredns", merged.Causes[0].Entity)
-	require.Equal(t, result.Likely, merged.Verdict)
+	require.InDelta(t, 0.43+0.34, merged.Causes[0].Confidence, 1e-9)
+	require.False(t, merged.Causes[0].Tied)
 
 	rivals := explain(cause("billing", knowledge.Unknown, "null pointer", 0.34))
 	require.Len(t, rivals.Causes, 2)

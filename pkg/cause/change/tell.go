@@ -84,12 +84,13 @@ func (a *analysis) tell(suspects, assessed []assessment) result.Cause {
 	switch {
 	case !a.isInCallGraph():
 		c.LacksWitness("Only timing connects " + entity.ServiceName(c.Entity) + " with the affected requests.")
-	case isDirect && a.diagnosis.Verdict != result.Inconclusive:
+	case isDirect && a.cause.Leads():
 		c.Confidence = max(c.Confidence, result.DirectConfidence)
+		c.IsCircumstantial = false
 	case isDirect:
-		c.Confidence = result.CircumstantialConfidence
+		c.Confidence = result.DoubtedConfidence
 	case !isCompared:
-		c.Confidence = min(c.Confidence, result.CircumstantialConfidence)
+		c.IsCircumstantial = true
 	}
 
 	if isDirect {
@@ -140,7 +141,7 @@ func (a *analysis) tellOtherSuspects(c *result.Cause, assessed []assessment, nam
 	}
 
 	c.NextSteps = slices.Concat(c.NextSteps, steps)
-	c.Confidence = min(c.Confidence, result.CircumstantialConfidence)
+	c.IsCircumstantial = true
 	c.MissingWitness = cmp.Or(c.MissingWitness, steps[0].Text)
 	return true
 }

@@ -26,6 +26,8 @@ type Case struct {
 	Measured map[string]bool
 	// OnPath is set if spans show the harm. It has the entities that the harmed operations may reach.
 	OnPath map[string]bool
+	// Blamed is as in Incident.
+	Blamed []Version
 
 	changes []assessedChange
 	// replicaNames has the name in facts of each instance ID.
@@ -56,6 +58,7 @@ func (c *Case) AddCompared(compared []*fact.Fact) {
 		c.addNamedDependencies(f)
 	}
 
+	c.markIdleReplicas()
 	c.weakenHarmlessSilences()
 	c.addSharedNodes()
 }
@@ -67,6 +70,23 @@ const (
 	// coincidentSilenceStrength applies if the harm of a caller began at the same time. The two services are then about tied.
 	coincidentSilenceStrength = 0.5
 )
+
+// markIdleReplicas turns the pause in the spans of a replica into a lack of traffic, unless requests to its service get no answer.
+// Only such a witness shows that the replica is down.
+func (c *Case) markIdleReplicas() {
+	for _, f := range c.Facts {
+		isWitness := func(other *fact.Fact) bool {
+			isUnanswered := other.Symptom == fact.Unanswered || fact.IsUnreachable(other.Quote) && other.Caller != ""
+			return other.Entity == f.Entity && (isUnanswered || other.IsAlert() && other.Symptom == fact.Silence)
+		}
+
+		if f.MayBeIdle && !slices.ContainsFunc(c.Facts, isWitness) {
+			f.Symptom = fact.TrafficDown
+			f.Strength = min(f.Strength, harmlessSilenceStrength)
+			f.Confined = ""
+		}
+	}
+}
 
 // weakenHarmlessSilences lowers the strength of a silent replica if its service continues without harm, as after a scale-down.
 // The replicas of a store are not interchangeable.

@@ -119,6 +119,10 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 	delay := fault.Start.Sub(next.Time).Round(time.Second)
 
 	if next.Kind == evidence.Deploy && next.Version != "" {
+		if c.outlastsRollbackOf(next, lastHarm) {
+			return fmt.Sprintf("The fault continued after version %s of %s was rolled back.", next.Version, name), 0
+		}
+
 		switch c.compareVersions(next, fault) {
 		case onlyInVersion:
 			return fmt.Sprintf("Only version %s of %s has the fault, while other versions do the same work.", next.Version, name), 1
@@ -139,6 +143,8 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 		return fmt.Sprintf("The fault did not begin until %s after this change.", delay), 0
 	case c.Measured[next.Entity] && !isHarmed:
 		return "The metrics of the requests to " + name + " show no fault.", 0
+	case next.Kind == evidence.Deploy && slices.Contains(c.Blamed, Version{Entity: next.Entity, Name: next.Previous}):
+		return fmt.Sprintf("This deploy replaced version %s of %s, which has caused another incident.", next.Previous, name), 0
 	case c.isRollback(next) && !isHarmed:
 		return fmt.Sprintf("This deploy restored version %s, and no work of %s fails or is slow.", next.Version, name), 0
 	case next.Kind == evidence.Deploy && c.hasRecoveredWith(next, lastHarm):
@@ -213,6 +219,27 @@ func (c *Case) endsWithRollbackOf(deploy evidence.Change, fault evidence.Range, 
 		isRollback := later.Kind == evidence.Deploy && later.Entity == deploy.Entity && later.Version == deploy.Previous
 		return isRollback && later.Time > max(deploy.Time, fault.Start) && lastHarm.Sub(later.Time) <= evidence.Smoothing
 	})
+}
+
+// outlastsRollbackOf reports whether there was harm long after a deploy had been undone and its last replica had stopped.
+func (c *Case) outlastsRollbackOf(deploy evidence.Change, lastHarm evidence.Time) bool {
+	var undone evidence.Time
+
+	for _, later := range c.Scene.Changes {
+		if later.Kind == evidence.Deploy && later.Entity == deploy.Entity && later.Time > deploy.Time && later.Version == deploy.Previous {
+			undone = later.Time
+		}
+	}
+
+	stopped := undone
+
+	for _, i := range InstancesOf(c.Scene, deploy.Entity) {
+		if i.Version == deploy.Version {
+			stopped = max(stopped, i.Seen.End)
+		}
+	}
+
+	return undone != 0 && lastHarm.Sub(stopped) > evidence.Smoothing
 }
 
 // hasRecoveredWith reports whether the version of a deploy served requests long after the end of the harm, without

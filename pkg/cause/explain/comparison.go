@@ -23,11 +23,14 @@ type Query struct {
 	// Services has IDs, and Routes has span names. An empty list selects all.
 	Services []string `json:"services,omitempty"`
 	Routes   []string `json:"routes,omitempty"`
+	// IncludesSystem is as in diff.Scope.
+	IncludesSystem bool `json:"includesSystem,omitempty"`
 }
 
 // Equal reports whether two queries select the same facts.
 func (q Query) Equal(other Query) bool {
-	return q.Period == other.Period && slices.Equal(q.Services, other.Services) && slices.Equal(q.Routes, other.Routes)
+	hasSameScope := slices.Equal(q.Services, other.Services) && slices.Equal(q.Routes, other.Routes) && q.IncludesSystem == other.IncludesSystem
+	return q.Period == other.Period && hasSameScope
 }
 
 // Comparison is the result of package diff for a query. Its entities are those of the identity table. It is immutable.
@@ -185,7 +188,7 @@ func toRanked(f *diff.Fact, s *diff.Symptom, instances map[string]string) *fact.
 		Harm: max(0, s.Harm), Strength: min(max(0, s.Strength), 1), Onset: evidence.Time(f.Onset), FailedSeconds: s.FailedSeconds,
 		Text: redact.Telemetry(cmp.Or(s.Text, f.Text)), Quote: redact.Telemetry(quoteOf(s)),
 		Confined: idOf(s.Confined), Version: s.Version, Versions: s.Versions, IsSequential: s.IsSequential,
-		Size: diff.Size(f.Kind, f.Figure, f.Baseline), IsMinor: !f.Notable, IsEarly: s.IsEarly,
+		Size: diff.Size(f.Kind, f.Figure, f.Baseline), IsMinor: !f.Notable, IsEarly: s.IsEarly, MayBeIdle: s.MayBeIdle,
 	}
 
 	if s.Step != nil {

@@ -31,7 +31,14 @@ type Incident struct {
 	Impact string
 	// Graph may be nil. It adds the calls that only metrics show.
 	Graph alert.Graph
+	// Previous is the entity of the first cause of the previous explanation, or "".
+	Previous string
+	// Blamed has the versions that are the first causes of the other incidents.
+	Blamed []Version
 }
+
+// Version is a version of the service with an ID.
+type Version struct{ Entity, Name string }
 
 // LatestEpisode omits the alerts that had all resolved before the harm of a group returned.
 func LatestEpisode(g incident.Group) incident.Group {
@@ -110,6 +117,12 @@ func (i *Incident) Query() Query {
 		q.Period.End = max(q.Period.End, min(period.End, lead.Add(minFactPeriod)))
 	}
 
+	// The harm elsewhere in the system belongs to another incident, if one pages at the same time.
+	q.IncludesSystem = !slices.ContainsFunc(i.Others, func(g incident.Group) bool {
+		other := Incident{Group: g, Time: i.Time}
+		return g.Pages() && other.Fault().Overlaps(q.Period)
+	})
+
 	// Only the routes separate two faults of one service.
 	if slices.ContainsFunc(others, q.Period.Overlaps) {
 		for _, a := range i.Group.Deciding() {
@@ -157,6 +170,7 @@ func Explain(i *Incident, compared *Comparison, scene *evidence.Snapshot, m caus
 	story.Party = partyOf(cmp.Or(worst, lead), entity.ServiceName(story.Harmed))
 
 	c := newCaseOf(compared, scene)
+	c.Blamed = i.Blamed
 	c.addMeasuredCalls(i.Graph)
 	c.addAlerts(i, compared)
 
@@ -178,7 +192,7 @@ func Explain(i *Incident, compared *Comparison, scene *evidence.Snapshot, m caus
 
 	c.AddChanges(i.whole(), story.Window.Fault.End, precision)
 
-	d := c.Diagnose(story, m)
+	d := c.Diagnose(story, m, compared.Resolve(i.Previous, ""))
 	if worst != nil {
 		d = cohort.Explain(scene, cohortHarm(worst, story), c.chargedOwners(), d)
 	}

@@ -68,7 +68,6 @@ func failures(route, owner string, count float64) *alert.Alert {
 func TestAlertNamesItsOwnerAndQuotesItsError(t *testing.T) {
 	d := newShop(failures("GET /cart", "orders", 100)).explain()
 
-	assert.Equal(t, result.Likely, d.Verdict)
 	assert.Equal(t, `Requests fail in orders: "out of stock"`, d.Causes[0].Title)
 	assert.Equal(t, []string{"orders", "web"}, d.Causes[0].Path)
 }
@@ -98,7 +97,7 @@ func TestBadStateOfAnotherIncidentExplainsTheHarm(t *testing.T) {
 	assert.Equal(t, "db", s.explain().Causes[0].Entity)
 }
 
-func TestLikelyNeedsAClearLead(t *testing.T) {
+func TestSimilarCandidatesAreTied(t *testing.T) {
 	d := newShop(failures("GET /cart", "orders", 60), failures("GET /search", "search", 45)).explain()
 
 	assert.Equal(t, result.Inconclusive, d.Verdict)
@@ -251,7 +250,6 @@ func TestRequestMetricsLeadToTheDeepestHarmedService(t *testing.T) {
 
 	d := s.explain()
 	assert.Equal(t, "back", d.Causes[0].Entity)
-	assert.Equal(t, result.Likely, d.Verdict)
 	assert.Empty(t, d.Causes[0].Witnesses, "a metric charges nobody")
 }
 
@@ -373,11 +371,11 @@ func TestSilentReplicaNeedsHarmOfItsService(t *testing.T) {
 	for _, test := range []struct {
 		name, replica string
 		alerts        []*alert.Alert
-		want          string
+		isClear       bool
 	}{
-		{name: "the other replicas work", replica: "a", want: "front"},
-		{name: "calls to the service fail", replica: "a", alerts: []*alert.Alert{failedCalls}, want: "back"},
-		{name: "the whole service is silent", want: "back"},
+		{name: "the other replicas work", replica: "a"},
+		{name: "calls to the service fail", replica: "a", alerts: []*alert.Alert{failedCalls}, isClear: true},
+		{name: "the whole service is silent", isClear: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := newShop(append(test.alerts, measuredFailures("front"))...)
@@ -385,9 +383,8 @@ func TestSilentReplicaNeedsHarmOfItsService(t *testing.T) {
 			s.Graph = alert.Graph{"front": {Uses: []string{"back"}}}
 			s.Facts = []*fact.Fact{{Source: fact.Metrics, Symptom: fact.Silence, Entity: "back", Strength: 1, Replica: test.replica}}
 
-			d := s.explain()
-			assert.Equal(t, test.want, d.Causes[0].Entity)
-			assert.Equal(t, result.Likely, d.Verdict)
+			facts := s.explain().Facts.Facts
+			assert.Equal(t, test.isClear, facts[len(facts)-1].IsClear())
 		})
 	}
 }
@@ -455,4 +452,57 @@ func TestReplicaThatFallsSilentWithTheHarmOfACallerIsASuspect(t *testing.T) {
 	assert.Equal(t, result.Inconclusive, d.Verdict)
 	require.Len(t, d.Causes, 2)
 	assert.ElementsMatch(t, []string{"back", "front"}, []string{d.Causes[0].Entity, d.Causes[1].Entity})
+}
+
+func TestCauseChangesOnlyForAClearlyMoreProbableOne(t *testing.T) {
+	for harm, want := range map[float64]string{60: "search", 600: "orders"} {
+		s := newShop(failures("GET /cart", "orders", harm), failures("GET /search", "search", 45))
+		s.Previous = "search"
+
+		assert.Equal(t, want, s.explain().Causes[0].Entity)
+	}
+}
+
+func TestReplicaWithoutSpansIsDownOnlyWithAWitness(t *testing.T) {
+	refused := &fact.Fact{Source: fact.Spans, Symptom: fact.Unanswered, Entity: "orders", Caller: "web", Harm: 100, Strength: 1, Text: "Calls fail."}
+
+	for name, test := range map[string]struct {
+		mayBeIdle bool
+		others    []*fact.Fact
+		want      []string
+	}{
+		"only its spans stop":  {mayBeIdle: true},
+		"its metrics stop too": {want: []string{"b"}},
+		"calls get no answer":  {mayBeIdle: true, others: []*fact.Fact{refused}, want: []string{"b"}},
+	} {
+		s := newShop(failures("GET /cart", "orders", 100))
+		s.Facts = append(test.others, &fact.Fact{
+			Source: fact.Metrics, Symptom: fact.Silence, Entity: "orders", Confined: "orders", Replica: "b", Strength: 1,
+			MayBeIdle: test.mayBeIdle, Text: "b sends no spans.",
+		})
+
+		assert.Equal(t, test.want, s.explain().Causes[0].Instances, name)
+	}
+}
+
+func TestVersionThatNoLongerRunsIsNoCause(t *testing.T) {
+	lasting := failures("GET /cart", "orders", 100)
+	lasting.Last = int64(onset.Add(5 * time.Minute))
+
+	s := newShop(lasting)
+	s.Time = evidence.Time(lasting.Last)
+	s.deploy("orders", "1", "2", -5*time.Second)
+	require.Equal(t, "2", s.explain().Causes[0].Version)
+
+	s.deploy("orders", "2", "1", time.Minute)
+	assert.NotEqual(t, knowledge.BadDeploy, s.explain().Causes[0].Kind)
+}
+
+func TestDeployThatReplacesABlamedVersionIsNoCause(t *testing.T) {
+	s := newShop(failures("GET /cart", "orders", 100))
+	s.deploy("orders", "2", "1", -5*time.Second)
+	require.Equal(t, knowledge.BadDeploy, s.explain().Causes[0].Kind)
+
+	s.Blamed = []Version{{Entity: "orders", Name: "2"}}
+	assert.NotEqual(t, knowledge.BadDeploy, s.explain().Causes[0].Kind)
 }

@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -23,8 +24,10 @@ const (
 	maxEvidence = 5
 	// minListedProbability omits the candidates that are far behind.
 	minListedProbability = 0.02
-	// confirmingLead is the lead, in points, that a confirmed cause needs besides its witnesses.
-	confirmingLead = 2
+	// Two candidates are tied unless the first is tiedOdds times as probable. A confirmed cause needs confirmingOdds besides its
+	// witnesses.
+	tiedOdds       = 2
+	confirmingOdds = 20
 	// minChargedShare is the part of the harm that must lead to a cause for the charges to be its witness.
 	minChargedShare = 0.6
 )
@@ -45,9 +48,19 @@ type Story struct {
 	Party string
 }
 
-// Diagnose ranks the facts of c. The result has no causes if no fact speaks for any entity.
-func (c *Case) Diagnose(story Story, m cause.Model) result.Diagnosis {
-	return c.tell(cause.Rank(c.Input, m), story, m)
+// Diagnose ranks the facts of c. The entity previous, which may be empty, stays first while it is tied with the most probable
+// candidate. The result has no causes if no fact speaks for any entity.
+func (c *Case) Diagnose(story Story, m cause.Model, previous string) result.Diagnosis {
+	candidates := cause.Rank(c.Input, m)
+
+	for n, candidate := range candidates {
+		if candidate.Entity == previous && candidates[0].Probability < tiedOdds*candidate.Probability {
+			candidates = slices.Concat(candidates[n:n+1], candidates[:n], candidates[n+1:])
+			break
+		}
+	}
+
+	return c.tell(candidates, story, m)
 }
 
 // WithoutCause returns a diagnosis that only lists the changes of c.
@@ -68,8 +81,13 @@ func (c *Case) tell(candidates []cause.Candidate, story Story, m cause.Model) re
 // diagnosis returns the diagnosis of some candidates, of which there is at least one.
 func (t *teller) diagnosis(candidates []cause.Candidate) result.Diagnosis {
 	d := result.Diagnosis{Window: t.Window, Facts: t.Input, Changes: reportChanges(t.changes, candidates[0].TriggerFact)}
-	lead := cause.Lead(candidates)
-	isUndecided := len(candidates) > 1 && (lead < cause.ClearLead || t.mayOnlyWait(&candidates[0], &candidates[1]))
+
+	odds := math.Inf(1)
+	if len(candidates) > 1 {
+		odds = candidates[0].Probability / candidates[1].Probability
+	}
+
+	isUndecided := odds < tiedOdds
 
 	for n, c := range candidates {
 		isTied := isUndecided && n < 2
@@ -78,7 +96,7 @@ func (t *teller) diagnosis(candidates []cause.Candidate) result.Diagnosis {
 			d.Causes = append(d.Causes, t.causeOf(&c))
 			d.Causes[n].Tied = isTied
 		} else {
-			reason := fmt.Sprintf("Its facts give it %.1f points, against %.1f for the first cause.", c.Points, candidates[0].Points)
+			reason := fmt.Sprintf("Its facts give it a probability of %.0f%%, against %.0f%% for the first cause.", 100*c.Probability, 100*d.Causes[0].Confidence)
 			d.Rejected = append(d.Rejected, result.Rejection{Entity: c.Entity, Kind: c.Mechanism.Kind, Reason: reason})
 		}
 	}
@@ -86,7 +104,7 @@ func (t *teller) diagnosis(candidates []cause.Candidate) result.Diagnosis {
 	first := &d.Causes[0]
 	t.addWitnesses(first, &candidates[0])
 
-	if isUndecided || len(candidates) > 1 && lead < confirmingLead {
+	if odds < confirmingOdds {
 		first.OtherSuspect = candidates[1].Entity
 		first.LacksWitness(t.separatingCheck(&candidates[0], &candidates[1]))
 	} else if check := t.missingWitness(first, &candidates[0]); check != "" {
@@ -94,25 +112,6 @@ func (t *teller) diagnosis(candidates []cause.Candidate) result.Diagnosis {
 	}
 
 	return d.Reassessed()
-}
-
-// mayOnlyWait reports whether all facts of a service would be the same if it waited for its rival. Work that stops or hangs,
-// and clients that disconnect, do not show where the wait is.
-func (t *teller) mayOnlyWait(c, rival *cause.Candidate) bool {
-	if !t.Entities[c.Entity].IsTraced || !slices.Contains(t.Entities[c.Entity].Dependencies, rival.Entity) {
-		return false
-	}
-
-	for _, f := range c.Facts {
-		isDisconnect := f.Symptom == fact.OwnErrors && fact.IsUnprocessed(f.Quote) && !fact.IsUnreachable(f.Quote)
-		isWait := f.Symptom == fact.TrafficDown || f.Symptom == fact.Unfinished || isDisconnect
-
-		if !isWait && f.Symptom != fact.Metric && f.IsClear() {
-			return false
-		}
-	}
-
-	return true
 }
 
 func (t *teller) causeOf(c *cause.Candidate) result.Cause {
@@ -141,7 +140,10 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 	harm := t.leadingHarm(c)
 	expand := t.placeholders(&out, c).Replace
 
-	out.ErrorText = errorTextOf(slices.Concat(c.Facts, facts, t.callsOf(c.Entity), []*fact.Fact{harm}))
+	// A caller repeats the error of an entity in less specific words.
+	own := slices.DeleteFunc(slices.Clone(c.Facts), func(f *fact.Fact) bool { return f.Entity != c.Entity })
+
+	out.ErrorText = errorTextOf(slices.Concat(own, c.Facts, facts, t.callsOf(c.Entity), []*fact.Fact{harm}))
 	out.Title = t.title(harm, c, out.ErrorText)
 
 	// A bad state is a fact that has a name in the knowledge base.

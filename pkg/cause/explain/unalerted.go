@@ -10,8 +10,8 @@ import (
 	"github.com/triflow/triflow/pkg/cause/result"
 )
 
-// minUnalertedPoints is the evidence from which a period without an alert has a cause.
-const minUnalertedPoints = 1.5
+// minUnalertedProbability is the probability from which a period without an alert has a cause.
+const minUnalertedProbability = 0.3
 
 // DiagnoseWithoutAlerts adds the changes to the compared facts of c, and ranks them. Nothing confirms such a cause.
 func (c *Case) DiagnoseWithoutAlerts(w evidence.Window, m cause.Model) result.Diagnosis {
@@ -36,7 +36,7 @@ func (c *Case) DiagnoseWithoutAlerts(w evidence.Window, m cause.Model) result.Di
 		}
 	}
 
-	if len(affected) == 0 || len(candidates) == 0 || candidates[0].Points < minUnalertedPoints {
+	if len(affected) == 0 || len(candidates) == 0 || candidates[0].Probability < minUnalertedProbability {
 		return change.Explain(c.Scene, c.WithoutCause(w))
 	}
 

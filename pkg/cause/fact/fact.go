@@ -87,6 +87,8 @@ type Fact struct {
 	IsGuessed bool `json:"isGuessed,omitempty"`
 	// IsSaturated is true if a metric shows that Entity uses all of its CPU.
 	IsSaturated bool `json:"isSaturated,omitempty"`
+	// MayBeIdle is as in diff.Symptom.
+	MayBeIdle bool `json:"mayBeIdle,omitempty"`
 	// Node is set for the symptom OneNode.
 	Node string `json:"node,omitempty"`
 

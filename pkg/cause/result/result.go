@@ -13,10 +13,13 @@ import (
 )
 
 const (
-	// LikelyConfidence and ConfirmedConfidence are the lowest confidences of these verdicts.
-	LikelyConfidence, ConfirmedConfidence = 0.5, 0.9
-	// CircumstantialConfidence is the highest confidence of a cause that lacks a witness.
-	CircumstantialConfidence = 0.85
+	// LikelyConfidence is the probability from which a cause is likely.
+	LikelyConfidence = 0.9
+	// LeadingConfidence is the probability from which a cause is more probable than all others together. The default playbooks
+	// propose a plan from it.
+	LeadingConfidence = 0.5
+	// DoubtedConfidence is the confidence of a cause that has evidence both for and against it beyond the ranking.
+	DoubtedConfidence = 0.85
 	// DirectConfidence is that of a cause whose own system reports the fault.
 	DirectConfidence = 0.95
 	// MaxConfidence allows for faults that no model describes.
@@ -50,7 +53,7 @@ type Diagnosis struct {
 	Facts cause.Input `json:"-"`
 }
 
-// Unconfirmed returns d with the verdict and the confidences of circumstantial evidence, at most.
+// Unconfirmed returns d with circumstantial causes, and so with the verdict Likely at most.
 func (d Diagnosis) Unconfirmed() Diagnosis {
 	if d.Verdict == Confirmed {
 		d.Verdict = Likely
@@ -58,7 +61,7 @@ func (d Diagnosis) Unconfirmed() Diagnosis {
 
 	d.Causes = slices.Clone(d.Causes)
 	for i := range d.Causes {
-		d.Causes[i].Confidence = min(d.Causes[i].Confidence, CircumstantialConfidence)
+		d.Causes[i].IsCircumstantial = true
 	}
 	return d
 }
@@ -99,8 +102,10 @@ type Cause struct {
 	IsObjectGuessed bool `json:",omitempty"`
 	// Candidates has the fields that the evidence does not distinguish, if there are several. Field is then empty.
 	Candidates []ObjectField `json:",omitempty"`
-	// Confidence orders the causes and determines the verdict, from 0 to 1. It is not calibrated.
+	// Confidence is the probability that Entity is the cause.
 	Confidence float64
+	// IsCircumstantial is true if the cause lacks a witness, and so cannot be confirmed.
+	IsCircumstantial bool `json:",omitempty"`
 	// Tied is true for the leading causes if the evidence does not distinguish them.
 	Tied bool
 	// Title states the harm, as in "Calls from web to payment fail". Explanation gives the fault type and the main evidence.
@@ -181,17 +186,20 @@ type Witness struct {
 
 // LacksWitness limits c to a likely cause, and makes a check its last next step.
 func (c *Cause) LacksWitness(check string) {
-	c.Confidence = min(c.Confidence, CircumstantialConfidence)
+	c.IsCircumstantial = true
 	c.MissingWitness = check
 	c.NextSteps = append(slices.Clip(c.NextSteps), knowledge.Step{View: knowledge.SignalsView, Text: check})
 }
+
+// Leads reports whether c is more probable than all other causes together, and is not tied.
+func (c *Cause) Leads() bool { return !c.Tied && c.Confidence >= LeadingConfidence }
 
 // Verdict returns the verdict of a diagnosis whose first cause is c.
 func (c *Cause) Verdict() Verdict {
 	switch {
 	case c.Tied || c.Confidence < LikelyConfidence:
 		return Inconclusive
-	case c.Confidence < ConfirmedConfidence || c.Kind == knowledge.Unknown:
+	case c.IsCircumstantial || c.Kind == knowledge.Unknown:
 		return Likely
 	}
 	return Confirmed

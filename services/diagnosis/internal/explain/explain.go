@@ -50,6 +50,9 @@ type Request struct {
 	Graph alert.Graph
 	// Model has the feedback of users and the outcomes of plans.
 	Model cause.Model
+	// Previous and Blamed are as in explain.Incident.
+	Previous string
+	Blamed   []explain.Version
 }
 
 // Result is the explanation of an incident.
@@ -64,7 +67,10 @@ type Result struct {
 // Explain finds the cause of an incident of the context's tenant. It fails if the summaries cannot be read, and adds a warning
 // to the scene if other telemetry cannot.
 func (e *Explainer) Explain(ctx context.Context, req Request) (*Result, error) {
-	i := &explain.Incident{Group: explain.LatestEpisode(req.Group), Others: req.Others, Time: evidence.Time(req.Time), Impact: req.Impact, Graph: req.Graph}
+	i := &explain.Incident{
+		Group: explain.LatestEpisode(req.Group), Others: req.Others, Time: evidence.Time(req.Time), Impact: req.Impact, Graph: req.Graph,
+		Previous: req.Previous, Blamed: req.Blamed,
+	}
 
 	compared, s, err := e.read(ctx, selection{
 		query: i.Query(), fault: i.Fault(), until: i.Until(), owners: i.Affected(),

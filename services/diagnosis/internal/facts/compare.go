@@ -32,6 +32,7 @@ func (in *reading) compareForRanking(ctx context.Context, q explain.Query, req R
 	req.End = q.Period.End.UTC()
 	req.Scope.Services = q.Services
 	req.Scope.Routes = q.Routes
+	req.Scope.IncludesSystem = q.IncludesSystem
 	req.mayWiden = true
 	req.isForRanking = true
 

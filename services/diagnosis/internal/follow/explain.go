@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	causeexplain "github.com/triflow/triflow/pkg/cause/explain"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/kube"
@@ -154,9 +155,20 @@ func (s *step) explain(ctx context.Context, c *change) *explain.Result {
 
 	req := explain.Request{Group: c.alerts, Time: s.Time, Impact: i.GetImpact().GetSummary(), Graph: s.Graph, Model: s.view.Model(s.deps.Knowledge)}
 
+	// Nobody has been told the cause of a notice.
+	if c.hadPaged {
+		req.Previous = report.FirstCause(i).GetServiceId()
+	}
+
 	for _, other := range s.active {
-		if other != c && len(other.alerts) > 0 {
-			req.Others = append(req.Others, other.alerts)
+		if other == c || len(other.alerts) == 0 {
+			continue
+		}
+
+		req.Others = append(req.Others, other.alerts)
+
+		if cause := report.FirstCause(other.incident()); cause.GetVersion() != "" {
+			req.Blamed = append(req.Blamed, causeexplain.Version{Entity: cause.GetServiceId(), Name: cause.GetVersion()})
 		}
 	}
 
@@ -166,8 +178,7 @@ func (s *step) explain(ctx context.Context, c *change) *explain.Result {
 		return nil
 	}
 
-	// A named cause is not replaced by none.
-	if len(found.Diagnosis.Causes) > 0 || report.FirstCause(i) == nil {
+	if c.mayReplaceCause(found.Diagnosis) {
 		report.SetDiagnosis(c.record, found.Scene, found.Diagnosis)
 		s.describe(c)
 
@@ -175,6 +186,21 @@ func (s *step) explain(ctx context.Context, c *change) *explain.Result {
 	}
 
 	return found
+}
+
+// mayReplaceCause reports whether a diagnosis may replace the diagnosis of the incident. A named cause is not replaced by none, and a
+// resolved incident keeps its more probable cause.
+func (c *change) mayReplaceCause(d result.Diagnosis) bool {
+	current := report.FirstCause(c.incident())
+
+	switch {
+	case current == nil:
+		return true
+	case len(d.Causes) == 0:
+		return false
+	}
+
+	return c.alerts.IsOpen() || d.Causes[0].Entity == current.GetServiceId() || d.Causes[0].Confidence > current.GetConfidence()
 }
 
 // await returns the result of an explanation, or fails when ctx ends. The goroutine of a slow explanation outlives the call,

@@ -127,11 +127,11 @@ func lower(i *diagnosisv1.Incident, falseAlarm *Precedent) {
 	}
 }
 
-// doubt prevents automatic action on a diagnosis that a user has corrected before.
+// doubt keeps a diagnosis that a user has corrected before from being likely, which also prevents automatic action.
 func doubt(i *diagnosisv1.Incident) {
-	i.Verdict = min(i.GetVerdict(), diagnosisv1.Verdict_VERDICT_LIKELY)
+	i.Verdict = diagnosisv1.Verdict_VERDICT_INCONCLUSIVE
 	if c := report.FirstCause(i); c != nil {
-		c.Confidence = min(c.GetConfidence(), result.CircumstantialConfidence)
+		c.Confidence = min(c.GetConfidence(), result.DoubtedConfidence)
 	}
 }
 

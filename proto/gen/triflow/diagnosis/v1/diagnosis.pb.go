@@ -262,10 +262,13 @@ func (CauseKind) EnumDescriptor() ([]byte, []int) {
 type Verdict int32
 
 const (
-	Verdict_VERDICT_UNSPECIFIED  Verdict = 0
+	Verdict_VERDICT_UNSPECIFIED Verdict = 0
+	// No cause has a probability of 0.9. The causes, if there are any, are suspects.
 	Verdict_VERDICT_INCONCLUSIVE Verdict = 1
-	Verdict_VERDICT_LIKELY       Verdict = 2
-	Verdict_VERDICT_CONFIRMED    Verdict = 3
+	// The first cause has a probability of at least 0.9.
+	Verdict_VERDICT_LIKELY Verdict = 2
+	// Independent evidence also supports the first cause.
+	Verdict_VERDICT_CONFIRMED Verdict = 3
 )
 
 // Enum value maps for Verdict.
@@ -894,7 +897,8 @@ type Incident struct {
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
 	// Names of the affected services, sorted.
 	Services []string `protobuf:"bytes,7,rep,name=services,proto3" json:"services,omitempty"`
-	// Most probable first. The remaining probability is that of an unlisted cause.
+	// Most probable first, except that a cause stays first while it is tied. The remaining probability is that of an
+	// unlisted cause.
 	Causes []*Cause `protobuf:"bytes,8,rep,name=causes,proto3" json:"causes,omitempty"`
 	// Anomalies of the affected services during the incident, oldest first. It may be empty, because
 	// incidents do not depend on the anomaly detector.
@@ -3925,8 +3929,7 @@ type Cause struct {
 	// Name of the service, dependency or host at fault.
 	Service string    `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Kind    CauseKind `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"kind,omitempty"`
-	// A score from 0 to 1 that orders the causes. It is not calibrated. It is at least 0.9 for a confirmed cause, and at
-	// least 0.5 for a likely one.
+	// The estimated probability that this is the cause, from 0 to 1. It is at least 0.9 for a likely or confirmed cause.
 	Confidence float64 `protobuf:"fixed64,3,opt,name=confidence,proto3" json:"confidence,omitempty"`
 	// Short explanation derived from the evidence.
 	Explanation string `protobuf:"bytes,4,opt,name=explanation,proto3" json:"explanation,omitempty"`

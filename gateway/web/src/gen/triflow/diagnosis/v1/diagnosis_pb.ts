@@ -82,7 +82,8 @@ export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
   services: string[];
 
   /**
-   * Most probable first. The remaining probability is that of an unlisted cause.
+   * Most probable first, except that a cause stays first while it is tied. The remaining probability is that of an
+   * unlisted cause.
    *
    * @generated from field: repeated triflow.diagnosis.v1.Cause causes = 8;
    */
@@ -1838,8 +1839,7 @@ export type Cause = Message<"triflow.diagnosis.v1.Cause"> & {
   kind: CauseKind;
 
   /**
-   * A score from 0 to 1 that orders the causes. It is not calibrated. It is at least 0.9 for a confirmed cause, and at
-   * least 0.5 for a likely one.
+   * The estimated probability that this is the cause, from 0 to 1. It is at least 0.9 for a likely or confirmed cause.
    *
    * @generated from field: double confidence = 3;
    */
@@ -4520,16 +4520,22 @@ export enum Verdict {
   UNSPECIFIED = 0,
 
   /**
+   * No cause has a probability of 0.9. The causes, if there are any, are suspects.
+   *
    * @generated from enum value: VERDICT_INCONCLUSIVE = 1;
    */
   INCONCLUSIVE = 1,
 
   /**
+   * The first cause has a probability of at least 0.9.
+   *
    * @generated from enum value: VERDICT_LIKELY = 2;
    */
   LIKELY = 2,
 
   /**
+   * Independent evidence also supports the first cause.
+   *
    * @generated from enum value: VERDICT_CONFIRMED = 3;
    */
   CONFIRMED = 3,
