@@ -137,7 +137,7 @@ tidy: ## Run go mod tidy in each module
 
 .PHONY: clean
 clean: ## Remove build output but keep installed tools
-	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/triflow-virtualclock $(BIN)/triflow-previous $(BIN)/generated
+	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/triflow-virtualclock $(BIN)/triflow-previous $(BIN)/generated $(BIN)/pages
 
 ##### Tests
 
@@ -259,6 +259,14 @@ bench-compare: build ## Compare CPU per span with another triflow binary (BASELI
 .PHONY: eval
 eval: build build-virtualclock ## Score diagnosis on the recordings of the testbed (DATA=dir adds data sets, UPDATE=1 writes docs/reference/accuracy-report.md)
 	go -C test run ./eval -binary $(BIN)/triflow -virtual-binary $(BIN)/triflow-virtualclock $(if $(DATA),-data "$(abspath $(DATA))") $(if $(UPDATE),-update)
+
+.PHONY: fit
+fit: ## Fit the weights of the ranking to the table of features, and score each application with weights from the others
+	go -C test run ./fit
+
+.PHONY: fit-table
+fit-table: build-virtualclock ## Like fit, but first compute the table from the recordings (DATA=dir adds recordings)
+	go -C test run ./fit -pages $(BIN)/pages $(if $(DATA),-data "$(abspath $(DATA))")
 
 RECORDINGS := $(wildcard test/lab/recordings/*)
 .PHONY: eval-model

@@ -28,6 +28,24 @@ func Cases(dir string) []replay.Case {
 	return cases
 }
 
+// Fault is the recording of a faulty edit.
+type Fault struct {
+	Name, Path string
+	// Object is the start of the "KIND/NAME" of the edited object.
+	Object string
+}
+
+// Faults returns the recordings of the scenarios in which an object is at fault. dir is the directory of this package.
+func Faults(dir string) (faults []Fault) {
+	for _, s := range scenarios() {
+		if s.object != "" {
+			faults = append(faults, Fault{Name: s.name, Path: filepath.Join(dir, s.recordingPath()), Object: s.object})
+		}
+	}
+
+	return faults
+}
+
 // recording is a list of files that are diagnosed together.
 type recording struct {
 	name      string

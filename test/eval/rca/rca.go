@@ -2,17 +2,13 @@
 package rca
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/triflow/triflow/pkg/cause"
-	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/test/eval/rca/client"
@@ -134,30 +130,20 @@ func (r *caseResult) diagnose(server *replay.Server, incidents []grade.Incident)
 
 // ablate repeats the latest explanation of an incident. It returns the causes by omitted feature, and the causes of allMethods.
 func ablate(server *replay.Server, incidentID string) (map[string][]grade.Cause, error) {
-	bundle, err := client.Bundle(server, incidentID)
-	if err != nil {
-		return nil, err
-	}
-
-	scene, err := evidence.Read(bytes.NewReader(bundle))
+	data, err := client.Bundle(server, incidentID)
 	if err != nil {
 		return nil, err
 	}
 
 	answers := map[string][]grade.Cause{}
 
-	var parameters struct{ Arguments []byte }
-	if err := json.Unmarshal(scene.Parameters, &parameters); err != nil || len(parameters.Arguments) == 0 {
+	b, err := DecodeBundle(data)
+	if err != nil || b.Arguments == nil {
 		return answers, err
 	}
 
-	var a explain.Arguments
-	if err := gob.NewDecoder(bytes.NewReader(parameters.Arguments)).Decode(&a); err != nil {
-		return nil, fmt.Errorf("arguments of the bundle: %w", err)
-	}
-
 	for _, omitted := range append(cause.Features(), allMethods) {
-		for _, c := range explain.Explain(&a.Incident, &a.Comparison, scene, cause.Model{Disabled: omitted}).Causes {
+		for _, c := range explain.Explain(&b.Arguments.Incident, &b.Arguments.Comparison, b.Scene, cause.Model{Disabled: omitted}).Causes {
 			answers[omitted] = append(answers[omitted], grade.Cause{Service: entity.ServiceName(c.Entity), Kind: string(c.Kind), Confidence: c.Confidence})
 		}
 	}

@@ -17,7 +17,7 @@ type Outcome string
 const (
 	// Right has the changed component and a fault type that describes the change.
 	Right Outcome = "right"
-	// Unknown is inconclusive, has the changed component without a fault type, or has it as an unidentified dependency.
+	// Unknown has another suspect, has the changed component without a fault type, or has it as an unidentified dependency.
 	Unknown Outcome = "unknown"
 	// Wrong has another component or another fault type.
 	Wrong  Outcome = "wrong"
@@ -174,7 +174,7 @@ func (r *Result) outcome(c *scenario.Change, a Answer) Outcome {
 	isUnidentified := strings.Contains(a.Title, "unidentified") && slices.Contains(r.Scenario.Callers(c.Component), a.Component)
 
 	switch {
-	case a.Verdict == "inconclusive", isUnidentified, a.Component == scenario.NoComponent && !isLocated, isLocated && a.FaultType == "unknown":
+	case a.Verdict == "inconclusive" && !isLocated, isUnidentified, a.Component == scenario.NoComponent && !isLocated, isLocated && a.FaultType == "unknown":
 		return Unknown
 	case isLocated && slices.Contains(r.faultTypes(c), a.FaultType):
 		return Right
@@ -184,21 +184,27 @@ func (r *Result) outcome(c *scenario.Change, a Answer) Outcome {
 
 // locates reports whether an answer has the component of a change, or another in which the change can be undone.
 func (r *Result) locates(c *scenario.Change, a Answer) bool {
-	if a.Component == c.Component {
-		return true
-	}
+	// Without an entity of its own, the fault type names the change.
+	return isPlaceOf(r.Scenario, c, a.Component) || !HasEntity(c) && slices.Contains(r.faultTypes(c), a.FaultType)
+}
 
-	isCaller := slices.Contains(r.Scenario.Callers(c.Component), a.Component) && (c.Caller == "" || c.Caller == a.Component)
+// HasEntity reports whether a change is in a component that the telemetry can name.
+func HasEntity(c *scenario.Change) bool {
+	kind := scenario.KindOf(c.Component)
+	return kind != scenario.Host && kind != scenario.Resolver && c.Parameter != scenario.Crawler && c.Parameter != scenario.Traffic
+}
 
-	switch kind := scenario.KindOf(c.Component); {
-	case kind == scenario.Host, kind == scenario.Resolver, c.Parameter == scenario.Crawler, c.Parameter == scenario.Traffic:
-		// These have no entity of their own, so the fault type names them.
-		return slices.Contains(r.faultTypes(c), a.FaultType)
-	case c.Parameter == scenario.Denied, c.Parameter == scenario.MissingColumn, c.Parameter == scenario.MeshLimit, c.Parameter == scenario.Hits:
-		// These are disagreements between two sides.
-		return isCaller
-	}
-	return false
+// IsCause reports whether the entity with an ID is a right answer for a change of a scenario.
+func IsCause(s *scenario.Scenario, c *scenario.Change, id string) bool {
+	return isPlaceOf(s, c, componentOf(s, id))
+}
+
+func isPlaceOf(s *scenario.Scenario, c *scenario.Change, component string) bool {
+	isCaller := slices.Contains(s.Callers(c.Component), component) && (c.Caller == "" || c.Caller == component)
+	isDisagreement := c.Parameter == scenario.Denied || c.Parameter == scenario.MissingColumn || c.Parameter == scenario.MeshLimit ||
+		c.Parameter == scenario.Hits
+
+	return component == c.Component || isCaller && isDisagreement
 }
 
 // faultTypes returns those that lead an engineer to a change.

@@ -49,7 +49,8 @@ type Incident struct {
 // Message is a notification.
 type Message struct {
 	Answer
-	At time.Duration
+	IncidentID string
+	At         time.Duration
 	// Kind is "opened", "escalated", "cause_changed" or "resolved".
 	Kind string
 	// IsPage is true if the incident has just opened as a warning or critical, or has just become one.
@@ -58,8 +59,8 @@ type Message struct {
 	IsAboutTelemetry bool
 }
 
-// Run simulates a scenario, and analyzes its telemetry. It is safe for concurrent use.
-func Run(ctx context.Context, runner replay.Runner, s *scenario.Scenario) (*Result, error) {
+// Run simulates a scenario, and analyzes its telemetry with further arguments of "triflow diagnose". It is safe for concurrent use.
+func Run(ctx context.Context, runner replay.Runner, s *scenario.Scenario, args ...string) (*Result, error) {
 	telemetry, harms, err := model.Run(s)
 	if err != nil {
 		return nil, err
@@ -70,7 +71,7 @@ func Run(ctx context.Context, runner replay.Runner, s *scenario.Scenario) (*Resu
 		return r, nil
 	}
 
-	output, err := runner.DiagnoseData(ctx, telemetry)
+	output, err := runner.DiagnoseData(ctx, telemetry, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -106,6 +107,7 @@ func RunAll(ctx context.Context, runner replay.Runner, scenarios []*scenario.Sce
 // jsonIncident has the fields of an incident that are judged.
 type jsonIncident struct {
 	jsonAnswer
+	ID            string
 	StartTime     time.Time
 	EndTime       *time.Time
 	TelemetryLost bool
@@ -160,6 +162,7 @@ func (r *Result) addMessages(i *jsonIncident) {
 	for _, in := range i.Messages {
 		m := Message{Answer: r.answer(in.jsonAnswer), At: in.Time.Sub(start), Kind: word(in.Kind, "INCIDENT_MESSAGE_KIND_"), IsAboutTelemetry: i.TelemetryLost}
 
+		m.IncidentID = i.ID
 		m.IsPage = m.Kind != "resolved" && m.pages() && !hasPaged
 		hasPaged = m.Kind != "resolved" && (hasPaged || m.IsPage)
 

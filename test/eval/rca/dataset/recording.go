@@ -14,6 +14,15 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
+// Load reads the recording in dir, which has either faults.json or truth.json.
+func Load(dir string) (*Data, error) {
+	if len(glob(dir, "faults.json")) > 0 {
+		return loadSequence(dir)
+	}
+
+	return LoadRecording(dir)
+}
+
 // LoadRecording reads truth.json and the telemetry beside it, which has one request per line. The
 // requests stay JSON, so the result does not depend on the file reader of "triflow diagnose".
 func LoadRecording(dir string) (*Data, error) {
@@ -75,7 +84,7 @@ func readRequests(dir string) ([]Request, error) {
 
 	path := files[0]
 
-	lines, err := decompress(path)
+	lines, err := Decompress(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -127,7 +136,8 @@ func batchLines(text []byte) (requests []Request, err error) {
 	return requests, nil
 }
 
-func decompress(path string) ([]byte, error) {
+// Decompress returns the contents of a file that zstd has compressed.
+func Decompress(path string) ([]byte, error) {
 	compressed, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err

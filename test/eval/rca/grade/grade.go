@@ -157,6 +157,11 @@ func (t *Truth) startingWith(f Fault) (indexes []int) {
 	return indexes
 }
 
+// Accepts reports whether an entity is a right cause of f, or of a fault that starts together with f.
+func (t *Truth) Accepts(f Fault, name string) bool {
+	return slices.ContainsFunc(t.startingWith(f), func(i int) bool { return t.Faults[i].hasEntity(Cause{Service: name}) })
+}
+
 // nearest returns the indexes of the incidents that may answer f.
 func (t *Truth) nearest(f Fault, incidents []Incident) []int {
 	var found []int

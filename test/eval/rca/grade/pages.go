@@ -26,8 +26,9 @@ func (m *Message) UnmarshalJSON(data []byte) error {
 
 // Notification is a page or a resolution, with the first cause at its time.
 type Notification struct {
-	Time  time.Time
-	Cause Cause
+	IncidentID string
+	Time       time.Time
+	Cause      Cause
 }
 
 // FirstPage is the first page for one fault.
@@ -186,7 +187,7 @@ func (i Incident) episodes() (episodes []episode) {
 	}
 
 	for _, m := range incidentreport.Messages(&incident) {
-		n := Notification{Time: m.GetTime().AsTime(), Cause: i.causeOf(m)}
+		n := Notification{IncidentID: i.ID, Time: m.GetTime().AsTime(), Cause: i.causeOf(m)}
 		last := len(episodes) - 1
 		isResolution := m.GetKind() == diagnosisv1.IncidentMessageKind_INCIDENT_MESSAGE_KIND_RESOLVED
 
