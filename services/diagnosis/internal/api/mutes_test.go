@@ -76,3 +76,25 @@ func TestInvalidMuteNamesItsFields(t *testing.T) {
 		assert.Regexp(t, "service.*reason.*end_time.*30 days", validateMute(&diagnosisv1.Mute{EndTime: end}, now))
 	}
 }
+
+func TestMuteOfASuspectHoldsOnlyItsOwnHarm(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	mutes := []*diagnosisv1.Mute{{Service: "db", CreateTime: timestamppb.New(now.Add(-time.Hour)), EndTime: timestamppb.New(now.Add(time.Hour))}}
+
+	for _, test := range []struct {
+		verdict diagnosisv1.Verdict
+		origin  string
+		isHeld  bool
+	}{
+		{verdict: diagnosisv1.Verdict_VERDICT_LIKELY, origin: "web", isHeld: true},
+		{verdict: diagnosisv1.Verdict_VERDICT_INCONCLUSIVE, origin: "db", isHeld: true},
+		{verdict: diagnosisv1.Verdict_VERDICT_INCONCLUSIVE, origin: "web"},
+	} {
+		i := &diagnosisv1.Incident{
+			ServiceIds: []string{"db", "web"}, Causes: []*diagnosisv1.Cause{{ServiceId: "db"}}, Verdict: test.verdict,
+			Alerts: []*diagnosisv1.IncidentAlert{{ServiceId: "web", OwnerId: test.origin}},
+		}
+
+		assert.Equal(t, test.isHeld, report.MuteOf(i, mutes, now) != nil, test)
+	}
+}

@@ -22,7 +22,7 @@ func MuteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (
 	}
 
 	services := i.GetServiceIds()
-	if cause := FirstCause(i); cause != nil {
+	if cause := FirstCause(i); cause != nil && !isGuess(cause, i) {
 		services = []string{cause.GetServiceId()}
 	}
 
@@ -39,6 +39,13 @@ func MuteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (
 		}
 	}
 	return found
+}
+
+// isGuess reports whether the first cause of an incident is neither likely nor the origin of an alert. The mute of such a suspect would
+// hide the outage of another entity.
+func isGuess(cause *diagnosisv1.Cause, i *diagnosisv1.Incident) bool {
+	isOrigin := func(a *diagnosisv1.IncidentAlert) bool { return a.GetOwnerId() == cause.GetServiceId() }
+	return i.GetVerdict() == diagnosisv1.Verdict_VERDICT_INCONCLUSIVE && !slices.ContainsFunc(i.GetAlerts(), isOrigin)
 }
 
 // IsMuted reports whether an active mute matches an entity. resource may be nil.
