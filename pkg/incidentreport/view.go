@@ -36,10 +36,10 @@ func CandidateTitle(c *diagnosisv1.Candidate) string {
 	return fmt.Sprintf("%s (%s at %s)", c.GetTitle(), verb, c.GetChangeTime().AsTime().Format(time.TimeOnly))
 }
 
-// CandidateLabel returns the certainty of a view, or "Candidate A" and "Candidate B" if it has two candidates.
+// CandidateLabel returns the certainty of a view, or a label such as "Suspect A" if it has several candidates.
 func CandidateLabel(view *diagnosisv1.IncidentView, index int) string {
 	if len(view.GetCandidates()) > 1 {
-		return "Candidate " + string(rune('A'+index))
+		return "Suspect " + string(rune('A'+index))
 	}
 
 	return view.GetCertaintyLabel()

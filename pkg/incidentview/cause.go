@@ -21,6 +21,12 @@ const (
 	stated        = diagnosisv1.Certainty_CERTAINTY_STATED
 )
 
+const (
+	maxSuspects = 3
+	// minSuspectConfidence is the probability from which a further cause is worth the time of a reader.
+	minSuspectConfidence = 0.05
+)
+
 // setCause sets the certainty, the candidates and the reasons.
 func (b *builder) setCause() {
 	i := b.incident
@@ -34,16 +40,38 @@ func (b *builder) setCause() {
 	case len(all) == 0:
 		b.setUnknownCause()
 	case len(all) > 1 && all[0].GetTied():
-		b.setCandidates(twoCandidates, "Two candidates", all[0], all[1])
+		b.setSuspects(twoCandidates)
 	case i.GetVerdict() == diagnosisv1.Verdict_VERDICT_CONFIRMED:
 		b.setCandidates(confirmed, "Confirmed cause", all[0])
 	case i.GetVerdict() == diagnosisv1.Verdict_VERDICT_LIKELY:
 		b.setCandidates(likely, "Likely cause", all[0])
 	default:
-		b.setCandidates(possible, "Possible cause", all[0])
+		b.setSuspects(possible)
 	}
 
 	b.setReasons()
+}
+
+// setSuspects lists the first causes of an incident in which none is likely, and says where its symptoms begin.
+func (b *builder) setSuspects(certainty diagnosisv1.Certainty) {
+	all := b.incident.GetCauses()
+
+	count := 1
+	for count < min(len(all), maxSuspects) && (all[count].GetTied() || all[count].GetConfidence() >= minSuspectConfidence) {
+		count++
+	}
+
+	label := "Suspect"
+	if count > 1 {
+		label = "Suspects"
+	}
+
+	b.setCandidates(certainty, label, all[:count]...)
+
+	// The title of a cause with a Kubernetes object names that object instead of a symptom.
+	if origin := result.WithoutQuote(all[0].GetTitle()); all[0].GetObject() == nil && origin != b.view.GetCandidates()[0].GetTitle() {
+		b.view.Origin = origin
+	}
 }
 
 // statedCause returns the cause that the feedback of an incident names.
@@ -78,7 +106,9 @@ func (b *builder) setCandidates(certainty diagnosisv1.Certainty, label string, c
 		isOwn := slices.ContainsFunc(own, func(e string) bool { return isSameError(e, candidate.GetError()) })
 		isUninformative := fact.Specificity(candidate.GetError()) == fact.StatusText || fact.IsServerError(candidate.GetError())
 
-		if !isOwn && (certainty == twoCandidates || isUninformative && len(own) > 0) {
+		isRival := certainty == twoCandidates || len(b.view.GetCandidates()) > 0
+
+		if !isOwn && (isRival || isUninformative && len(own) > 0) {
 			candidate.Error = cmp.Or(own...)
 			candidate.FullError = ""
 		}
@@ -175,7 +205,7 @@ func (b *builder) setReasons() {
 	case unknown, stated:
 		return
 	case twoCandidates:
-		b.addMissing("The facts support both about equally. One may cause the other")
+		b.addMissing("The facts support A and B about equally. One may cause the other")
 		return
 	default:
 	}

@@ -181,13 +181,12 @@ func trueFirst(x, y bool) int {
 func (b *builder) addOrigin(n int, facts []*diagnosisv1.Fact) {
 	label, shown := "Origin", shownOrigins
 
-	switch b.view.GetCertainty() {
-	case unknown:
+	switch {
+	case b.view.GetCertainty() == unknown:
 		label = "Unexplained"
-	case twoCandidates:
+	case len(b.causes) > 1:
 		label = "For " + string(rune('A'+n))
 		shown = shownOriginsOfRival
-	default:
 	}
 
 	slices.SortStableFunc(facts, compareOrigins)

@@ -17,12 +17,24 @@ func (b *builder) setStep() {
 			b.addStep(b.incident.GetServiceIds()[0], knowledge.ServiceView, text)
 		}
 	case possible, twoCandidates:
-		// The check of a Kubernetes edit is its revert.
-		if c := b.causes[0]; c.GetOtherSuspectId() != "" && c.GetObject() == nil {
-			b.addStep(c.GetServiceId(), knowledge.TracesView, c.GetMissingWitness())
-		}
+		b.setCheck(b.causes[0])
 	default:
 		b.setMitigation(b.causes[0])
+	}
+}
+
+// setCheck sets the step that would separate a suspect from its rival, or supply its missing witness.
+func (b *builder) setCheck(c *diagnosisv1.Cause) {
+	check := c.GetMissingWitness()
+
+	// Without a rival, the first sentence says what is missing, which the reasons show.
+	if c.GetOtherSuspectId() == "" {
+		_, check = splitSentence(check)
+	}
+
+	// The check of a Kubernetes edit is its revert.
+	if c.GetObject() == nil {
+		b.addStep(c.GetServiceId(), knowledge.TracesView, check)
 	}
 }
 

@@ -207,7 +207,7 @@ func TestOnlyALikelyCauseGetsMoreThanACheck(t *testing.T) {
 
 	v := Build(i)
 	assert.Equal(t, possible, v.GetCertainty())
-	assert.Nil(t, v.GetStep())
+	assert.NotContains(t, v.GetStep().GetTitle(), "Restart")
 
 	i.Causes[0].Tied = true
 	i.Causes[0].OtherSuspectId = "orders"

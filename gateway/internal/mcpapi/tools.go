@@ -97,6 +97,10 @@ func formatIncident(i *diagnosisv1.Incident) string {
 // describeView returns the impact, the certainty and each candidate as fields.
 func describeView(view *diagnosisv1.IncidentView) string {
 	text := field("impact", view.GetImpact().GetTitle()) + " certainty=" + incidentreport.EnumWord(view.GetCertainty())
+	if origin := view.GetOrigin(); origin != "" {
+		text += field("origin", origin)
+	}
+
 	for _, c := range view.GetCandidates() {
 		text += field("entity", c.GetEntity()) + field("cause", c.GetTitle())
 	}

@@ -205,7 +205,7 @@ test("lists pages and notices below their timeline", async () => {
 
   expect(await rows("Pages")).toEqual([
     expect.stringMatching(/Critical.*48% of requests to frontend fail.*Version 2.0 of cart.*currency.*Likely.*Open/),
-    expect.stringMatching(/Warning.*of cart or cart-db is slow.*Two candidates.*1.min.25.s/),
+    expect.stringMatching(/Warning.*of cart or cart-db is slow.*Tied suspects.*1.min.25.s/),
   ]);
   expect(await rows("Notices")).toEqual([expect.stringMatching(/has stopped reporting.*Unknown.*40.s/)]);
   await page.getByText("1 open, 1 resolved").waitFor();

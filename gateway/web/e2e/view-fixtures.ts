@@ -166,7 +166,8 @@ export function tiedView(at: At): IncidentView {
     ...view,
     $typeName: undefined,
     certainty: Certainty.TWO_CANDIDATES,
-    certaintyLabel: "Two candidates",
+    certaintyLabel: "Suspects",
+    origin: "Calls from cart to cart-db are slow",
     candidates: [
       view.candidates[0]!,
       { entity: "cart-db", entityId: "cart-db", faultType: "slow_dependency", title: "cart-db is slow", fact: locks },

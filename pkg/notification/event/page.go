@@ -100,6 +100,7 @@ func (m Message) wholePage() *Page {
 
 	p.add(LateLabel, m.Delay.Describe())
 	p.add("Reopened", in.ReopenReason)
+	p.add("Origin", in.View.Origin)
 	p.Lines = append(p.Lines, m.causeLines()...)
 	p.add("Affected", in.View.Cohort)
 	p.add(m.action())
@@ -134,11 +135,7 @@ func (m Message) causeLines() (lines []Line) {
 	for _, c := range view.Candidates {
 		lines = append(lines, Line{Label: c.Label, Text: c.Title})
 
-		// Only one error or fact fits, and the first candidate has precedence.
-		hasSupport := slices.ContainsFunc(lines, func(l Line) bool { return l.Kind != Statement })
-
 		switch {
-		case hasSupport:
 		case c.Error != "" && c.Frame != "":
 			lines = append(lines, Line{Label: "Error", Text: c.Error, Kind: Error}, Line{Label: "Code", Text: c.Frame, Kind: Code})
 		case c.Error != "":

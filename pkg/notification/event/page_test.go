@@ -2,6 +2,7 @@ package event
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,11 +36,12 @@ func TestPageRendersTheView(t *testing.T) {
 				"Next step: Check the password",
 		},
 		{
-			name: "two candidates",
-			view: `certainty_label: "Two candidates"
+			name: "suspects",
+			view: `certainty_label: "Suspects" origin: "Calls from cart to db are slow"
 				candidates {title: "db is slow" fact {row {entity: "db" signal: "Time of calls" before: "1 ms" now: "2 s"}}}
-				candidates {title: "Version 2 of cart" fault_type: "bad_deploy" change_time {seconds: 3590} error: "unused"}`,
-			want: "Candidate A: db is slow\nFact: db: Time of calls 1 ms → 2 s\nCandidate B: Version 2 of cart (deployed at 00:59:50)",
+				candidates {title: "Version 2 of cart" fault_type: "bad_deploy" change_time {seconds: 3590} error: "timeout"}`,
+			want: "Origin: Calls from cart to db are slow\nSuspect A: db is slow\nFact: db: Time of calls 1 ms → 2 s\n" +
+				"Suspect B: Version 2 of cart (deployed at 00:59:50)\nError: timeout",
 		},
 		{name: "no cause", view: `certainty_label: "Cause unknown"`, want: "Cause unknown"},
 	} {
@@ -100,9 +102,9 @@ func TestPageHasAtMost70Words(t *testing.T) {
 	}
 
 	for range 500 {
-		view := View{Title: text(), Now: text(), Before: text(), Onset: time.Unix(1, 0), Certainty: "Cause unknown", Cohort: text(), Step: text()}
-		for range random.IntN(3) {
-			view.Candidates = append(view.Candidates, Candidate{Label: "Candidate A", Title: text(), Error: text(), Frame: text(), Fact: text()})
+		view := View{Title: text(), Now: text(), Before: text(), Onset: time.Unix(1, 0), Origin: text(), Certainty: "Cause unknown", Cohort: text(), Step: text()}
+		for range random.IntN(4) {
+			view.Candidates = append(view.Candidates, Candidate{Label: "Suspect A", Title: text(), Error: text(), Frame: text(), Fact: text()})
 		}
 
 		m := Message{Tenant: text(), Cluster: text(), Event: Event{Type: Opened, Delay: Delay{DelaySeconds: random.Int64N(3), DeliveryDelaySeconds: random.Int64N(2)}, Incident: Incident{
@@ -114,8 +116,10 @@ func TestPageHasAtMost70Words(t *testing.T) {
 
 		for _, line := range m.Page().Lines {
 			if line.Kind == Error {
-				both := singleLine(view.Candidates[0].Error) + "\n" + singleLine(view.Candidates[len(view.Candidates)-1].Error)
-				require.Contains(t, "\n"+both, "\n"+strings.TrimSuffix(line.Text, cutMark))
+				isQuoted := func(c Candidate) bool {
+					return strings.HasPrefix(singleLine(c.Error), strings.TrimSuffix(line.Text, cutMark))
+				}
+				require.True(t, slices.ContainsFunc(view.Candidates, isQuoted))
 			}
 		}
 	}

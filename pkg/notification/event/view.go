@@ -24,6 +24,8 @@ type View struct {
 	Onset time.Time
 	// Total is a clause about the whole incident. It may be empty.
 	Total string `json:",omitempty"`
+	// Origin says where the symptoms begin. It is set only if no cause is likely.
+	Origin string `json:",omitempty"`
 	// Certainty is a label such as "Likely cause".
 	Certainty  string
 	Candidates []Candidate `json:",omitempty"`
@@ -50,7 +52,7 @@ func summarizeView(in *diagnosisv1.Incident) View {
 
 	out := View{
 		Title: Clip(impact.GetTitle()), Total: Clip(impact.GetTotal()), Onset: incidentreport.Onset(in, view),
-		Certainty: view.GetCertaintyLabel(), Cohort: Clip(view.GetCohort()),
+		Origin: Clip(view.GetOrigin()), Certainty: view.GetCertaintyLabel(), Cohort: Clip(view.GetCohort()),
 		Step: Clip(view.GetStep().GetTitle()), StepDetail: Clip(view.GetStep().GetDetail()), Ending: Clip(view.GetEnding()),
 	}
 
@@ -97,8 +99,19 @@ func (v View) withoutDetails() View {
 	v.StepDetail = ""
 	v.Candidates = slices.Clone(v.Candidates)
 
+	hasSupport := false
+
+	// Only one error or fact remains, and the first candidate has precedence.
 	for i := range v.Candidates {
-		v.Candidates[i].Frame = ""
+		c := &v.Candidates[i]
+		c.Frame = ""
+
+		if hasSupport {
+			c.Error = ""
+			c.Fact = ""
+		}
+
+		hasSupport = hasSupport || c.Error != "" || c.Fact != ""
 	}
 
 	return v
@@ -106,7 +119,7 @@ func (v View) withoutDetails() View {
 
 // viewTexts returns the strings of v that may quote telemetry.
 func viewTexts(v *View) []*string {
-	all := []*string{&v.Title, &v.Now, &v.Before, &v.Total, &v.Cohort, &v.Step, &v.StepDetail, &v.Ending}
+	all := []*string{&v.Title, &v.Now, &v.Before, &v.Total, &v.Origin, &v.Cohort, &v.Step, &v.StepDetail, &v.Ending}
 
 	for i := range v.Candidates {
 		c := &v.Candidates[i]

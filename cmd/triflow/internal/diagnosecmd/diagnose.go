@@ -50,11 +50,14 @@ type Diagnose struct {
 	Diagnosis diagnosis.Config `embed:"" prefix:"diagnosis-"`
 
 	RulesFile string `name:"diagnosis-rules-file" placeholder:"FILE" help:"Rules for importance and teams, as for 'triflow rules apply'."`
+	PagesDir  string `name:"diagnosis-pages-dir" hidden:"" env:"-" type:"existingdir" help:"Write the bundle of each page to this directory, for 'make fit'."`
 }
 
-// AfterApply is a Kong hook. A server gets its rules through the API, so only this command has the flag.
+// AfterApply is a Kong hook. A server gets its rules through the API, so only this command has these flags.
 func (c *Diagnose) AfterApply() error {
 	c.Diagnosis.RulesFile = c.RulesFile
+	c.Diagnosis.PagesDir = c.PagesDir
+
 	return nil
 }
 

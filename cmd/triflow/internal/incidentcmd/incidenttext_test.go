@@ -90,7 +90,7 @@ func TestReplayListsPagesFirst(t *testing.T) {
 1  01:00   1m25s   +30s  81% of requests failed  db denies access: FATAL \x1b[2J
 
 1 incident would not have paged:
-2  00:59      2m         81% of requests failed  two candidates: db, web
+2  00:59      2m         81% of requests failed  suspects: db, web
 `, NewReplay([]*diagnosisv1.Incident{quiet, passwordIncident(t)}).Format())
 }
 

@@ -103,11 +103,25 @@ func likelyCause(view *diagnosisv1.IncidentView) string {
 	switch view.GetCertainty() {
 	case diagnosisv1.Certainty_CERTAINTY_LIKELY:
 		return text
-	case diagnosisv1.Certainty_CERTAINTY_TWO_CANDIDATES:
-		return "two candidates: " + first.GetEntity() + ", " + candidates[len(candidates)-1].GetEntity()
+	case diagnosisv1.Certainty_CERTAINTY_POSSIBLE, diagnosisv1.Certainty_CERTAINTY_TWO_CANDIDATES:
+		return describeSuspects(candidates, text)
 	default:
 		return cmp.Or(incidentreport.EnumWord(view.GetCertainty()), "unknown") + ": " + text
 	}
+}
+
+// describeSuspects returns the names of several suspects, or else the description of the only one.
+func describeSuspects(candidates []*diagnosisv1.Candidate, description string) string {
+	if len(candidates) == 1 {
+		return "suspect: " + description
+	}
+
+	var names []string
+	for _, c := range candidates {
+		names = append(names, c.GetEntity())
+	}
+
+	return "suspects: " + strings.Join(names, ", ")
 }
 
 // firstPage returns the time of the first page of i, and whether it has one.

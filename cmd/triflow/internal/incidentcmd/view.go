@@ -50,6 +50,8 @@ func (f ViewFlags) answers(i *diagnosisv1.Incident, view *diagnosisv1.IncidentVi
 		t.Row(view.GetCertaintyLabel())
 	}
 
+	t.Field("Origin", view.GetOrigin())
+
 	for n, c := range view.GetCandidates() {
 		errorText := cut(c.GetError(), maxErrorWidth)
 		if f.All {

@@ -30,7 +30,7 @@ export function CertaintyMeter({ certainty }: { certainty: Certainty }) {
   );
 }
 
-/** The letter of one of two candidates. */
+/** The letter of one of several suspects. */
 export function Letter({ children }: { children: string }) {
   return <span class="letter">{children}</span>;
 }

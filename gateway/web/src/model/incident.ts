@@ -34,7 +34,7 @@ export function causeLabel(cause: Pick<Cause, "serviceId" | "kind" | "faultType"
 export function causeHeading({ feedback, verdict, causes }: Incident): string {
   if (causes.length === 0) return "No cause identified";
   if (feedback) return feedback.confirmed ? "Root cause" : "Original diagnosis";
-  return verdict === Verdict.INCONCLUSIVE ? "Possible cause" : "Root cause";
+  return verdict === Verdict.INCONCLUSIVE ? "Suspect" : "Root cause";
 }
 
 /** Returns the environment, cluster and namespace of an incident, as far as they are known. */

@@ -65,8 +65,8 @@ export function splitAround(text: string, part: string): [string, string, string
 export const certaintyLabels: Record<Certainty, [number, string]> = {
   [Certainty.UNSPECIFIED]: [0, "Unknown"],
   [Certainty.UNKNOWN]: [0, "Unknown"],
-  [Certainty.POSSIBLE]: [1, "Possible"],
-  [Certainty.TWO_CANDIDATES]: [1, "Two candidates"],
+  [Certainty.POSSIBLE]: [1, "Suspected"],
+  [Certainty.TWO_CANDIDATES]: [1, "Tied suspects"],
   [Certainty.LIKELY]: [2, "Likely"],
   [Certainty.CONFIRMED]: [3, "Confirmed"],
   [Certainty.STATED]: [3, "Set by a user"],
@@ -74,7 +74,7 @@ export const certaintyLabels: Record<Certainty, [number, string]> = {
 
 /** Returns "A" for the first candidate and "B" for the second. */
 export function candidateLetter(index: number): string {
-  return "AB".charAt(index);
+  return "ABC".charAt(index);
 }
 
 /** Returns the file and line of a stack frame: "tax.js:88" for "rate (/app/tax.js:88)". Other text is returned as it is. */

@@ -63,7 +63,7 @@ function MoreActions({ actions }: { actions: Actions }) {
       {confirm.map((open, i) => (
         <Action
           key={i}
-          label={confirm.length > 1 ? `Confirm candidate ${candidateLetter(i)}` : "Confirm cause"}
+          label={confirm.length > 1 ? `Confirm suspect ${candidateLetter(i)}` : "Confirm cause"}
           open={open}
         />
       ))}

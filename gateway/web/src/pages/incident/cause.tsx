@@ -13,7 +13,7 @@ import { ImplicatedCommit, ImplicatedEdit } from "./changes";
 import { ErrorQuote } from "./error";
 import { useExample } from "./example";
 
-/** The cause or its two candidates, with the certainty and the reasons for it. */
+/** The cause or up to three suspects, with the certainty and the reasons for it. */
 export function Cause({
   incident,
   frame,
@@ -23,9 +23,9 @@ export function Cause({
   frame: Frame;
   question: ComponentChildren;
 }) {
-  const { certainty, certaintyLabel, candidates, reasons } = viewOf(incident);
+  const { certainty, certaintyLabel, origin, candidates, reasons } = viewOf(incident);
   const example = useExample(incident);
-  const isTie = candidates.length > 1;
+  const hasRivals = candidates.length > 1;
 
   return (
     <section class="answer-cause" aria-label="Cause">
@@ -36,10 +36,15 @@ export function Cause({
         </h2>
         {question}
       </div>
-      <div class={isTie ? "candidates is-tie" : "candidates"}>
+      {origin && (
+        <p class="answer-origin">
+          <span class="muted">Origin:</span> {origin}
+        </p>
+      )}
+      <div class={hasRivals ? "candidates has-rivals" : "candidates"}>
         {candidates.map((candidate, i) => (
           <div key={i}>
-            <Statement candidate={candidate} letter={isTie ? candidateLetter(i) : ""} />
+            <Statement candidate={candidate} letter={hasRivals ? candidateLetter(i) : ""} />
             {candidate.error ? (
               <ErrorQuote candidate={candidate} stackTrace={i === 0 ? example?.stackTrace : ""} />
             ) : (

@@ -25,7 +25,7 @@ export function Path({ incident }: { incident: Incident }) {
 
   // The last node has room below it for the dependencies that still work.
   const last = path.at(-1)!;
-  const title = candidates.length > 1 ? "Path to the candidates" : "Path to the cause";
+  const title = candidates.length > 1 ? "Path to the suspects" : "Path to the cause";
 
   return (
     <section class="path" aria-label={title}>

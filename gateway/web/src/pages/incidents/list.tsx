@@ -1,3 +1,4 @@
+import { Fragment } from "preact";
 import { CertaintyMeter, Emphasized, SeverityMark, Tags } from "../../components/incident-marks";
 import { TimeOfDay } from "../../components/page";
 import { type Incident, IncidentState } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
@@ -96,20 +97,19 @@ function IncidentRow({ incident, day, tags }: { incident: Incident; day: string;
   );
 }
 
-/** Both candidates, or one with its error or first fact. */
-function Causes({ candidates: [first, second] }: { candidates: Candidate[] }) {
+/** All suspects, or one candidate with its error or first fact. */
+function Causes({ candidates: [first, ...rivals] }: { candidates: Candidate[] }) {
   if (!first) return null;
 
   return (
     <>
       <Emphasized text={first.title} part={first.entity} />{" "}
-      {second ? (
-        <>
-          <span class="muted">or</span> <Emphasized text={second.title} part={second.entity} />
-        </>
-      ) : (
-        <Support candidate={first} />
-      )}
+      {rivals.map(({ title, entity, entityId }) => (
+        <Fragment key={entityId}>
+          <span class="muted">or</span> <Emphasized text={title} part={entity} />{" "}
+        </Fragment>
+      ))}
+      {rivals.length === 0 && <Support candidate={first} />}
     </>
   );
 }

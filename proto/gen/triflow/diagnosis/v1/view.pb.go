@@ -28,11 +28,13 @@ type Certainty int32
 const (
 	Certainty_CERTAINTY_UNSPECIFIED Certainty = 0
 	Certainty_CERTAINTY_UNKNOWN     Certainty = 1
-	// One cause leads, but its facts are weak.
-	Certainty_CERTAINTY_POSSIBLE       Certainty = 2
+	// One suspect leads, but its probability is below 0.9.
+	Certainty_CERTAINTY_POSSIBLE Certainty = 2
+	// The first two suspects are about equally probable.
 	Certainty_CERTAINTY_TWO_CANDIDATES Certainty = 3
-	Certainty_CERTAINTY_LIKELY         Certainty = 4
-	Certainty_CERTAINTY_CONFIRMED      Certainty = 5
+	// The cause has a probability of at least 0.9.
+	Certainty_CERTAINTY_LIKELY    Certainty = 4
+	Certainty_CERTAINTY_CONFIRMED Certainty = 5
 	// A user has confirmed or corrected the cause.
 	Certainty_CERTAINTY_STATED Certainty = 6
 )
@@ -156,9 +158,10 @@ type IncidentView struct {
 	// Always set.
 	Impact    *ImpactView `protobuf:"bytes,1,opt,name=impact,proto3" json:"impact,omitempty"`
 	Certainty Certainty   `protobuf:"varint,2,opt,name=certainty,proto3,enum=triflow.diagnosis.v1.Certainty" json:"certainty,omitempty"`
-	// The certainty in words, such as "Likely cause" or "Two candidates".
+	// The certainty in words, such as "Likely cause" or "Suspects".
 	CertaintyLabel string `protobuf:"bytes,3,opt,name=certainty_label,json=certaintyLabel,proto3" json:"certainty_label,omitempty"`
-	// Two for CERTAINTY_TWO_CANDIDATES, and otherwise one. For CERTAINTY_UNKNOWN, it names no entity, and may be absent.
+	// The first causes of the incident: up to three suspects if none is likely, and otherwise one. For CERTAINTY_UNKNOWN, it
+	// names no entity, and may be absent.
 	Candidates []*Candidate `protobuf:"bytes,4,rep,name=candidates,proto3" json:"candidates,omitempty"`
 	// What supports the cause, followed by what is missing.
 	Reasons []*Reason `protobuf:"bytes,5,rep,name=reasons,proto3" json:"reasons,omitempty"`
@@ -183,7 +186,9 @@ type IncidentView struct {
 	Cohort string `protobuf:"bytes,15,opt,name=cohort,proto3" json:"cohort,omitempty"`
 	// For a resolved incident, the change of its cause with which it has ended, such as "the rollback of orders to 1.4.0".
 	// It may be empty.
-	Ending        string `protobuf:"bytes,16,opt,name=ending,proto3" json:"ending,omitempty"`
+	Ending string `protobuf:"bytes,16,opt,name=ending,proto3" json:"ending,omitempty"`
+	// Where the symptoms begin, such as "Calls from orders to db fail". It is a fact, and is set only beside suspects.
+	Origin        string `protobuf:"bytes,17,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -326,6 +331,13 @@ func (x *IncidentView) GetCohort() string {
 func (x *IncidentView) GetEnding() string {
 	if x != nil {
 		return x.Ending
+	}
+	return ""
+}
+
+func (x *IncidentView) GetOrigin() string {
+	if x != nil {
+		return x.Origin
 	}
 	return ""
 }
@@ -905,7 +917,7 @@ func (x *PathNode) GetOmitted() int32 {
 type FactGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  FactGroupKind          `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.diagnosis.v1.FactGroupKind" json:"kind,omitempty"`
-	// Such as "Origin", or "For A" with two candidates.
+	// Such as "Origin", or "For A" with several suspects.
 	Label string `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
 	// Most important first. Each has a row. A fact that only repeats another is merged into it.
 	Facts []*Fact `protobuf:"bytes,3,rep,name=facts,proto3" json:"facts,omitempty"`
@@ -986,7 +998,7 @@ var File_triflow_diagnosis_v1_view_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_view_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/diagnosis/v1/view.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xa0\x06\n" +
+	"\x1ftriflow/diagnosis/v1/view.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xb8\x06\n" +
 	"\fIncidentView\x128\n" +
 	"\x06impact\x18\x01 \x01(\v2 .triflow.diagnosis.v1.ImpactViewR\x06impact\x12=\n" +
 	"\tcertainty\x18\x02 \x01(\x0e2\x1f.triflow.diagnosis.v1.CertaintyR\tcertainty\x12'\n" +
@@ -1006,7 +1018,8 @@ const file_triflow_diagnosis_v1_view_proto_rawDesc = "" +
 	"\x06groups\x18\r \x03(\v2\x1f.triflow.diagnosis.v1.FactGroupR\x06groups\x12#\n" +
 	"\romitted_facts\x18\x0e \x01(\x05R\fomittedFacts\x12\x16\n" +
 	"\x06cohort\x18\x0f \x01(\tR\x06cohort\x12\x16\n" +
-	"\x06ending\x18\x10 \x01(\tR\x06ending\"\xd7\x02\n" +
+	"\x06ending\x18\x10 \x01(\tR\x06ending\x12\x16\n" +
+	"\x06origin\x18\x11 \x01(\tR\x06origin\"\xd7\x02\n" +
 	"\n" +
 	"ImpactView\x12\x14\n" +
 	"\x05title\x18\x01 \x01(\tR\x05title\x12\x16\n" +
