@@ -295,6 +295,11 @@ func (s *step) dispatch(ctx context.Context) {
 				policy.Delay = s.delay + policy.Now.Sub(s.received)
 			}
 
+			// After a pause, the update that first shows a fault can be on time, because its senders have waited or dropped their data.
+			if s.isLive && !c.hadPaged && c.alerts.Pages() {
+				policy.Delay = max(policy.Delay, s.pausedDuring(report.Fault(c.incident())))
+			}
+
 			policy.Dispatch(c.record, evidence.Time(s.Time), false)
 			rows[c.incident().GetId()] = c.record
 		}

@@ -178,12 +178,14 @@ type fakeStores struct {
 
 	mu           sync.Mutex
 	explanations int
+	// confidence is the confidence of each cause.
+	confidence float64
 }
 
 func (f *fakeStores) Explain(ctx context.Context, req explain.Request) (*explain.Result, error) {
 	f.mu.Lock()
 	f.explanations++
-	before := f.before
+	before, confidence := f.before, f.confidence
 	owner := cmp.Or(f.causes[req.Group.Lead().OwnerID], req.Group.Lead().OwnerID)
 	f.mu.Unlock()
 
@@ -193,7 +195,7 @@ func (f *fakeStores) Explain(ctx context.Context, req explain.Request) (*explain
 		}
 	}
 
-	first := result.Cause{Entity: owner, Kind: knowledge.Errors, Title: owner + " fails"}
+	first := result.Cause{Entity: owner, Kind: knowledge.Errors, Title: owner + " fails", Confidence: confidence}
 
 	d := result.Diagnosis{Verdict: result.Likely, Causes: []result.Cause{first}}
 

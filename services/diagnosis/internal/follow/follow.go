@@ -80,6 +80,8 @@ type Follower struct {
 	mu      sync.Mutex // guards the following fields and the tenants
 	tenants map[string]*tenantState
 	polled  time.Time // the start of the last successful poll
+	// pause is the latest long time between two successful polls, as when the process was stopped.
+	pause   evidence.Range
 	pollErr error
 }
 

@@ -395,6 +395,7 @@ func TestReportedChangeRevisesCause(t *testing.T) {
 	f.run(0, 10*minute, checkout)
 
 	f.stores.causes = map[string]string{"payment": "flags"}
+	f.stores.confidence = 0.95
 	f.Invalidate(tenantName, evidence.Time(at(minute)))
 	f.drain()
 	require.Equal(t, "flags", report.FirstCause(f.incidents()[0]).GetServiceId())
@@ -488,16 +489,20 @@ func TestStateIsUnknownUntilThereIsABaseline(t *testing.T) {
 	require.Equal(t, healthy, stateAt(70*time.Second))
 }
 
-func TestIncidentIsExplainedOnceMoreWhenItResolves(t *testing.T) {
-	f := newFixture(t)
-	f.run(0, 5*minute+50*time.Second, checkout)
-	whileOpen := f.stores.explanations
+func TestResolvedIncidentKeepsItsMostProbableCause(t *testing.T) {
+	for confidence, want := range map[float64]string{0.95: "postgres", 0.4: "payment"} {
+		f := newFixture(t)
+		f.stores.confidence = 0.7
+		f.run(0, 5*minute+50*time.Second, checkout)
+		whileOpen := f.stores.explanations
 
-	f.stores.causes = map[string]string{"payment": "postgres"}
-	f.run(5*minute+50*time.Second, 10*minute, checkout)
+		f.stores.causes = map[string]string{"payment": "postgres"}
+		f.stores.confidence = confidence
+		f.run(5*minute+50*time.Second, 10*minute, checkout)
 
-	require.Equal(t, whileOpen+1, f.stores.explanations)
-	require.Equal(t, []string{"1m30s opened warning payment", "6m0s resolved warning postgres"}, f.messages())
+		require.Equal(t, whileOpen+1, f.stores.explanations)
+		require.Equal(t, []string{"1m30s opened warning payment", "6m0s resolved warning " + want}, f.messages())
+	}
 }
 
 func TestSlowExplanationMakesThePageLate(t *testing.T) {
@@ -510,6 +515,19 @@ func TestSlowExplanationMakesThePageLate(t *testing.T) {
 
 	f.run(0, 90*time.Second, checkout)
 	require.Equal(t, 45*time.Second, f.incidents()[0].GetMessages()[0].GetDelay().AsDuration())
+}
+
+func TestPauseOfTheProcessMakesThePageLate(t *testing.T) {
+	for pauseStart, want := range map[time.Duration]time.Duration{minute: 50 * time.Second, 110 * time.Second: 0} {
+		f := newFixture(t)
+
+		for now := time.Duration(0); now < pauseStart; now += 10 * time.Second {
+			f.run(now, now+10*time.Second, checkout)
+		}
+
+		f.run(pauseStart, 110*time.Second, checkout)
+		require.Equal(t, want, f.incidents()[0].GetMessages()[0].GetDelay().AsDuration())
+	}
 }
 
 func TestOutageReopensAnIncidentThatAUserHasResolved(t *testing.T) {

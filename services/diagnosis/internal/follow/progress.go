@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/notification/dispatch"
+	"github.com/triflow/triflow/pkg/notification/event"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 
@@ -18,6 +19,8 @@ const (
 	warnInterval = time.Minute
 	// retryDelay follows a failed turn, whose repetition repeats its explanations.
 	retryDelay = 2 * time.Second
+	// maxCatchUpTime is the time after a pause in which that pause can still delay a page.
+	maxCatchUpTime = time.Minute
 	// maxIdleTime limits the reported time without telemetry.
 	maxIdleTime = 24 * time.Hour
 )
@@ -61,9 +64,25 @@ func (f *Follower) notePoll(started time.Time, loops []*evidencev1.LoopPosition,
 		f.tenants[loop.GetTenant()].advance(loop, started)
 	}
 
+	if now := f.deps.Now(); !f.polled.IsZero() && now.Sub(f.polled) >= event.LateDelay {
+		f.pause = evidence.Range{Start: evidence.TimeOf(f.polled), End: evidence.TimeOf(now)}
+	}
+
 	f.polled = started
 
 	return wasFailing
+}
+
+// pausedDuring returns the time for which the latest pause of the follower has held up the detection of a fault.
+func (f *Follower) pausedDuring(fault evidence.Range) time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if f.deps.InputEnd != nil || evidence.TimeOf(f.deps.Now()).Sub(f.pause.End) > maxCatchUpTime {
+		return 0
+	}
+
+	return max(0, f.pause.End.Sub(max(f.pause.Start, fault.Start)))
 }
 
 func (s *tenantState) advance(loop *evidencev1.LoopPosition, now time.Time) {
