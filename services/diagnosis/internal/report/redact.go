@@ -63,7 +63,7 @@ func removeMessageDetails(i *diagnosisv1.Incident) {
 	}
 }
 
-// Redact removes everything from i that may quote a span or log record.
+// Redact removes everything from i that may quote a span, a log record or a metric.
 func Redact(i *diagnosisv1.Incident) {
 	removeMessageDetails(i)
 
@@ -109,7 +109,7 @@ func Redact(i *diagnosisv1.Incident) {
 		c.Witnesses = slices.DeleteFunc(c.GetWitnesses(), func(w *diagnosisv1.Witness) bool { return w.GetKind() == diagnosisv1.WitnessKind_WITNESS_KIND_STATE })
 		c.Steps = slices.DeleteFunc(c.GetSteps(), func(s *diagnosisv1.NextStep) bool { return s.GetView() == string(knowledge.ComparisonView) })
 		c.NextSteps = slices.DeleteFunc(c.GetNextSteps(), func(step string) bool { return value != "" && strings.Contains(step, value) })
-		c.Evidence = slices.DeleteFunc(c.GetEvidence(), mayQuoteTelemetry)
+		c.Evidence = nil
 
 		if hasEdit {
 			removeSteps(c, knowledge.SignalsView)
@@ -157,12 +157,4 @@ func removeSteps(c *diagnosisv1.Cause, view knowledge.View) {
 	}
 
 	c.Steps = kept
-}
-
-// mayQuoteTelemetry reports whether e may quote a span or log record. Only a plain chart cannot.
-func mayQuoteTelemetry(e *diagnosisv1.Evidence) bool {
-	if e.GetChart() == nil {
-		return true
-	}
-	return e.GetLogTemplate() != nil || e.GetTrace() != nil || e.GetErrorText() != ""
 }

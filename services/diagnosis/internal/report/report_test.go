@@ -61,6 +61,7 @@ func TestRedactRemovesAttributeValues(t *testing.T) {
 
 	i.Alerts = []*diagnosisv1.IncidentAlert{{Error: "unknown customer acme"}}
 	i.Messages = []*diagnosisv1.IncidentMessage{{Text: "Error: unknown customer acme", Errors: []string{"unknown customer acme"}}}
+	FirstCause(i).Evidence = []*diagnosisv1.Evidence{{Statement: "queue{customer=acme} goes from 1 to 50.", Chart: &diagnosisv1.Chart{Title: "queue"}}}
 
 	Redact(i)
 	require.NotContains(t, i.String(), "acme")
