@@ -74,7 +74,13 @@ type Selection struct {
 
 // ParseSelectors parses series selectors such as up{job="cart"}. Those of a user must first pass querylimit.CheckText.
 func (s *Store) ParseSelectors(selectors []string) ([][]*labels.Matcher, error) {
-	return s.parser.ParseMetricSelectors(selectors)
+	// The parser accepts the replacement character, which ingestion puts in place of invalid UTF-8, only as an escape sequence.
+	escaped := make([]string, len(selectors))
+	for i, selector := range selectors {
+		escaped[i] = strings.ReplaceAll(selector, "\ufffd", `\ufffd`)
+	}
+
+	return s.parser.ParseMetricSelectors(escaped)
 }
 
 // Selector returns one set of equality matchers for a metric name and alternating label names and values.
