@@ -281,9 +281,9 @@ func (p *replier) send(ctx context.Context, a *diagnosisv1.Alert, sent replies) 
 	if s := p.searches[a.GetId()]; s != nil {
 		result.Page = s.page
 
-		// The time in which there was no page to reply to is no delay.
+		// The time in which there was no page to reply to is no delay. The page may have appeared just before the next search.
 		if s.lastMiss.After(e.Time) {
-			e.CreateTime = s.lastMiss
+			e.CreateTime = s.lastMiss.Add(s.lastMiss.Sub(s.start) / (searchBackoff - 1))
 		}
 	}
 
