@@ -16,7 +16,7 @@ import (
 )
 
 // ErrEncoding reports text in another encoding, such as Windows-1252.
-var ErrEncoding = errors.New("must be Unicode text without NUL bytes; save the file as UTF-8")
+var ErrEncoding = errors.New("the text has another encoding, or is binary; save the file as UTF-8")
 
 // NewReader returns a reader of the decoded text. It does not validate the text, and does not change
 // data without a byte order mark.

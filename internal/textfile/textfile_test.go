@@ -33,7 +33,7 @@ func TestOtherEncodingsAreRefusedWithTheLineAndTheFix(t *testing.T) {
 		path := write(t, data)
 
 		_, err := Read(path)
-		require.EqualError(t, err, path+": line "+line+": must be Unicode text without NUL bytes; save the file as UTF-8")
+		require.EqualError(t, err, path+": line "+line+": the text has another encoding, or is binary; save the file as UTF-8")
 
 		text, err := ReadUnchecked(path)
 		require.NoError(t, err)

@@ -59,7 +59,7 @@ func TestErrorsNameTheLine(t *testing.T) {
 		"t,v\n1,1219.3 ms\n2,1.2 s":            `line 2: column "v" has the unit "ms" in "1219.3 ms"`,
 		"t,v\n1,0\n2,12%":                      `line 3: column "v" has the unit "%"`,
 		"t,v\n3/4/2026,1":                      "line 2: the date in",
-		"t,Z\xfcrich\n1,2":                     "line 1: must be Unicode text without NUL bytes; save the file as UTF-8",
+		"t,Z\xfcrich\n1,2":                     "line 1: the text has another encoding, or is binary; save the file as UTF-8",
 		"t,v\n1,2,3":                           "line 2: expected 2 columns, got 3",
 		"t,v\n202603041000,2":                  "line 2: timestamp must be",
 		"t,v\n1,\"2":                           "line 2",
