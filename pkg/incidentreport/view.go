@@ -52,7 +52,7 @@ func DescribeCause(view *diagnosisv1.IncidentView) string {
 		titles = append(titles, c.GetTitle())
 	}
 
-	return phrase.Join(": ", view.GetCertaintyLabel(), strings.Join(titles, "; or "))
+	return phrase.Join(": ", view.GetCertaintyLabel(), strings.Join(titles, " / "))
 }
 
 // DescribePath joins the entities of a path with an arrow. It omits the clients, with which every path begins.

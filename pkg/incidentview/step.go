@@ -32,6 +32,11 @@ func (b *builder) setCheck(c *diagnosisv1.Cause) {
 		_, check = splitSentence(check)
 	}
 
+	// The only suspect raises the error in its own code.
+	if c.GetFrame() != "" && len(b.causes) == 1 {
+		check = "Read the code at " + c.GetFrame() + ". It raises the error."
+	}
+
 	// The check of a Kubernetes edit is its revert.
 	if c.GetObject() == nil {
 		b.addStep(c.GetServiceId(), knowledge.TracesView, check)

@@ -57,6 +57,8 @@ func (t *teller) missingWitness(out *result.Cause, c *cause.Candidate) string {
 		return "No span shows that most affected requests reach " + name + ". Trace the calls to it, or check whether its other clients are affected too."
 	case !isCharged:
 		return "No traced request shows the fault. Send traces, or check whether the symptoms began in " + name + "."
+	case len(out.Witnesses) < 2 && len(out.Path) < 2:
+		return "No second source confirms the fault of " + name + ". Read its failed or slow traces and its logs."
 	case len(out.Witnesses) < 2:
 		return "No second source confirms the fault of " + name + ". Check whether its other callers are affected too."
 	}

@@ -239,7 +239,7 @@ func (m Message) Cause() string {
 		titles = append(titles, c.Title)
 	}
 
-	return phrase.Join(": ", m.Incident.View.Certainty, strings.Join(titles, "; or "))
+	return phrase.Join(": ", m.Incident.View.Certainty, strings.Join(titles, " / "))
 }
 
 // title returns the impact.

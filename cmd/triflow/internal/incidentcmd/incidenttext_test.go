@@ -86,7 +86,7 @@ func TestReplayListsPagesFirst(t *testing.T) {
 	quiet.View.Candidates = []*diagnosisv1.Candidate{{Entity: "db"}, {Entity: "web"}}
 
 	require.Equal(t, `1 incident would have paged you:
-#  START  LASTED  PAGED  IMPACT                  LIKELY CAUSE
+#  START  LASTED  PAGED  IMPACT                  CAUSE
 1  01:00   1m25s   +30s  81% of requests failed  db denies access: FATAL \x1b[2J
 
 1 incident would not have paged:

@@ -53,7 +53,7 @@ func (r Replay) Format() string {
 	}
 
 	// One table aligns both lists.
-	t := cli.Table{{"#", "START", "LASTED", "PAGED", "IMPACT", "LIKELY CAUSE"}}
+	t := cli.Table{{"#", "START", "LASTED", "PAGED", "IMPACT", "CAUSE"}}
 	layout := startLayout(rows)
 
 	for n, i := range rows {
