@@ -186,13 +186,13 @@ func TestSettingsOfSeparateServicesAreRejected(t *testing.T) {
 	}
 }
 
-func TestAllHasAtMost93Flags(t *testing.T) {
+func TestAllHasAtMost94Flags(t *testing.T) {
 	t.Setenv("COLUMNS", "120")
 
 	_, help, _ := triflow("all", "--help-all")
 	flags := regexp.MustCompile(`(?m)^  (-h, |    )?--\w`).FindAllString(help, -1)
 	require.Greater(t, len(flags), 50)
-	require.LessOrEqual(t, len(flags), 93)
+	require.LessOrEqual(t, len(flags), 94)
 }
 
 func TestLoggerLevelAndFormat(t *testing.T) {

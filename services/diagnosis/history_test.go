@@ -155,7 +155,7 @@ func TestDiagnosisOfAnOpenIncidentHasItsLoweredVerdict(t *testing.T) {
 
 	out, err := h.server.Diagnose(t.Context(), &diagnosisv1.DiagnoseRequest{Service: "cart"})
 	require.NoError(t, err)
-	require.Equal(t, diagnosisv1.Verdict_VERDICT_LIKELY, out.GetDiagnosis().GetVerdict())
+	require.Equal(t, diagnosisv1.Verdict_VERDICT_INCONCLUSIVE, out.GetDiagnosis().GetVerdict())
 }
 
 func TestCorrectionHasItsOwnSteps(t *testing.T) {

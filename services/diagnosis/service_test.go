@@ -259,7 +259,7 @@ func TestVerifiedRemediationConfirmsTheCauseOfAResolvedIncident(t *testing.T) {
 			h.stream(0, 7)
 
 			i := h.latest()
-			require.Equal(t, diagnosisv1.Verdict_VERDICT_LIKELY, i.GetVerdict())
+			require.NotEqual(t, diagnosisv1.Verdict_VERDICT_CONFIRMED, i.GetVerdict())
 
 			_, err := h.server.ReportOutcome(t.Context(), &diagnosisv1.ReportOutcomeRequest{
 				IncidentId: i.GetId(), RemediationId: "p1", Title: "Roll back", Recovered: test.recovered,

@@ -91,6 +91,7 @@ func TestMuteOfASuspectHoldsOnlyItsOwnHarm(t *testing.T) {
 		{verdict: diagnosisv1.Verdict_VERDICT_INCONCLUSIVE, origin: "web"},
 	} {
 		i := &diagnosisv1.Incident{
+			State:      diagnosisv1.IncidentState_INCIDENT_STATE_OPEN,
 			ServiceIds: []string{"db", "web"}, Causes: []*diagnosisv1.Cause{{ServiceId: "db"}}, Verdict: test.verdict,
 			Alerts: []*diagnosisv1.IncidentAlert{{ServiceId: "web", OwnerId: test.origin}},
 		}

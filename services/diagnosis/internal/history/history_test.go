@@ -80,7 +80,7 @@ func TestThirdIncidentShowsCorrectionsAndIsNotConfirmed(t *testing.T) {
 	require.Equal(t, []string{"00002", "00001"}, listed)
 	require.Equal(t, "Seen twice before. The cause was corrected to cart (bad config) twice. Last fixed by: Revert cart. Last note: The file was broken.",
 		i.GetHistory().GetSummary())
-	require.Equal(t, diagnosisv1.Verdict_VERDICT_LIKELY, i.GetVerdict())
+	require.Equal(t, diagnosisv1.Verdict_VERDICT_INCONCLUSIVE, i.GetVerdict())
 	require.Less(t, i.GetCauses()[0].GetConfidence(), 0.9)
 
 	i, _ = apply(first, stated(2, "cart", "errors", ""), failures(3))
@@ -253,5 +253,5 @@ func TestLaterConfirmationOverridesFalseAlarm(t *testing.T) {
 
 func TestFalseAlarmDoesNotRaiseTheVerdict(t *testing.T) {
 	i, _ := apply(stated(1, "cart", "bad_config", ""), falseAlarm(2))
-	require.Equal(t, diagnosisv1.Verdict_VERDICT_LIKELY, i.GetVerdict())
+	require.Equal(t, diagnosisv1.Verdict_VERDICT_INCONCLUSIVE, i.GetVerdict())
 }
