@@ -100,7 +100,7 @@ func TestIntegrationTutorialPastIncident(t *testing.T) {
 	fromBackend := launch(t, binaryPath, strings.Fields(strings.Replace(blocks[0][1], "http://jaeger:16686", backend.rest+"/jaeger", 1))...)
 	<-fromBackend.exited
 	require.NoError(t, fromBackend.err, "%s", fromBackend.output)
-	require.Contains(t, fromBackend.output.String(), "Likely cause  store is slow")
+	require.Regexp(t, `(?m)^(Likely cause|Suspect( A)?) +store is slow`, fromBackend.output.String())
 
 	dir := t.TempDir()
 	writeSignals(t, filepath.Join(root, "examples/incidents/01/otlp.jsonl.zst"), dir)
