@@ -1795,7 +1795,9 @@ type UpdateRulesRequest struct {
 	// At most 500.
 	Rules []*Rule `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
 	// Required. The etag of the list to replace.
-	Etag          string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
+	Etag string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
+	// Ignored, so that a client can edit a GetRulesResponse and send it back.
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1842,6 +1844,13 @@ func (x *UpdateRulesRequest) GetEtag() string {
 		return x.Etag
 	}
 	return ""
+}
+
+func (x *UpdateRulesRequest) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // UpdateRulesResponse identifies the stored list.
@@ -8247,10 +8256,11 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x10GetRulesResponse\x120\n" +
 	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\x12\x12\n" +
 	"\x04etag\x18\x02 \x01(\tR\x04etag\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"_\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"{\n" +
 	"\x12UpdateRulesRequest\x120\n" +
 	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\x12\x17\n" +
-	"\x04etag\x18\x02 \x01(\tB\x03\xe0A\x02R\x04etag\"E\n" +
+	"\x04etag\x18\x02 \x01(\tB\x03\xe0A\x02R\x04etag\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"E\n" +
 	"\x13UpdateRulesResponse\x12\x12\n" +
 	"\x04etag\x18\x01 \x01(\tR\x04etag\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"G\n" +
