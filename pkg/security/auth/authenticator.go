@@ -166,6 +166,11 @@ func (a *Authenticator) authenticate(ctx context.Context, authorization string) 
 		return Caller{Name: "demo", Role: Send, Tenant: tenant.Default}, nil
 	}
 
+	// After a 401, a sender would discard its data, and a user would doubt a valid token.
+	if a.HasGeneratedToken() && a.shared.Token() == "" {
+		return Caller{}, errTokenUnavailable
+	}
+
 	return a.credentials.Get().authenticate(ctx, token)
 }
 

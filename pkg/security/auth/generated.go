@@ -42,13 +42,10 @@ func (a *Authenticator) HasGeneratedToken() bool {
 
 // checkGeneratedToken returns an *Error unless a sender to requestedTenant has the generated token.
 func (a *Authenticator) checkGeneratedToken(ctx context.Context, authorization, requestedTenant string) error {
-	switch {
-	case BearerToken(authorization) == "":
+	if BearerToken(authorization) == "" {
 		return a.countRejection(ctx, &Error{"no_token", codes.Unauthenticated, fmt.Sprintf(
 			`tenant %.64q requires a token; without one, other hosts can send only to the tenant %q. Set the header Authorization: Bearer <token>, `+
 				`with a send token of --auth-file, or with the token that "triflow tools token" prints`, requestedTenant, tenant.Default)})
-	case a.shared.Token() == "":
-		return a.countRejection(ctx, errTokenUnavailable) // the sender would discard its data after a 401
 	}
 
 	_, err := a.Authenticate(ctx, authorization)

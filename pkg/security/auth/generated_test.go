@@ -51,3 +51,14 @@ func TestSenderWithoutTokenReachesOnlyTheDefaultTenant(t *testing.T) {
 		})
 	}
 }
+
+func TestTokenIsNotCalledInvalidBeforeItIsKnown(t *testing.T) {
+	d := deps(slog.DiscardHandler)
+	d.Shared = generatedToken{}
+
+	a, err := auth.NewWithGeneratedToken(auth.Config{}, d)
+	require.NoError(t, err)
+
+	_, err = a.Authenticate(t.Context(), "Bearer "+adminToken)
+	require.Equal(t, codes.Unavailable, status.Code(err))
+}
