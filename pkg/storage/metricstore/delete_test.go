@@ -38,7 +38,7 @@ func TestDeleteSeriesRemovesOneTenant(t *testing.T) {
 	require.NoError(t, h.AddIncrements(deleted, deletion()))
 	require.Equal(t, active, h.NumSeries())
 
-	for range 2 {
+	check := func() {
 		h.ctx = kept
 		require.Equal(t, names, h.names())
 
@@ -46,9 +46,12 @@ func TestDeleteSeriesRemovesOneTenant(t *testing.T) {
 		require.Empty(t, h.names())
 		require.Empty(t, h.Descriptors(deleted))
 		require.Equal(t, ledger, h.ledger())
-
-		h.restart()
 	}
+
+	check()
+	h.restart()
+	check()
+	h.restart()
 
 	// A replica may apply the deletion again after later writes.
 	h.writeAllKinds()
