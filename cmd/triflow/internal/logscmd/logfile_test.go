@@ -27,7 +27,7 @@ func TestStackTraceIsOneRecord(t *testing.T) {
 func TestErrorNamesLine(t *testing.T) {
 	for _, bad := range []string{"\xff", "a\x00", strings.Repeat("a", maxBytes)} {
 		err := readRecords(strings.NewReader("ok\n\n"+bad+"\n"), func(int, string) error { return nil })
-		require.ErrorContains(t, err, "line 3: must be")
+		require.Regexp(t, "^line 3: (the text has another encoding|must be shorter)", err)
 	}
 }
 
