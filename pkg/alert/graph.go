@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/summary"
 )
 
-// Graph is the part of the identity table by which alerts are grouped. It is keyed by the ID of an entity, and is immutable.
+// Graph is the part of the identity table by which alerts are grouped. It is keyed by the ID of an entity, and is immutable once it is shared.
 type Graph map[string]Node
 
 // Node is the place of an entity in a Graph.
@@ -41,6 +41,34 @@ func (g Graph) Around(ids ...string) map[string]bool {
 	}
 
 	return all
+}
+
+// Connected returns some entities and all that calls connect with them, in either direction.
+func (g Graph) Connected(ids ...string) map[string]bool {
+	return g.reach(ids, func(n Node) []string { return slices.Concat(n.Uses, n.UsedBy) })
+}
+
+// Users returns an entity and all that use it, directly or not.
+func (g Graph) Users(id string) map[string]bool {
+	return g.reach([]string{id}, func(n Node) []string { return n.UsedBy })
+}
+
+// Dependencies returns an entity and all that it uses, directly or not.
+func (g Graph) Dependencies(id string) map[string]bool {
+	return g.reach([]string{id}, func(n Node) []string { return n.Uses })
+}
+
+func (g Graph) reach(from []string, neighbors func(Node) []string) map[string]bool {
+	reached := map[string]bool{}
+
+	for pending := slices.Clone(from); len(pending) > 0; pending = pending[1:] {
+		if id := pending[0]; !reached[id] {
+			reached[id] = true
+			pending = append(pending, neighbors(g[id])...)
+		}
+	}
+
+	return reached
 }
 
 // Parties returns the distinct entities of a blame.
@@ -84,18 +112,15 @@ func newNames(p *detect.Profile, links []identity.Link) *names {
 		n.graph[e.ID()] = node
 
 		for used := range e.Dependencies {
-			n.graph.connect(e.ID(), used.ID())
+			n.graph.Connect(e.ID(), used.ID())
 		}
-	}
-
-	for proxy, backend := range p.Backends {
-		n.graph.connect(n.senders[proxy], n.table.Sender(backend, "").ID())
 	}
 
 	return n
 }
 
-func (g Graph) connect(user, used string) {
+// Connect adds a dependency to a graph that is not shared yet.
+func (g Graph) Connect(user, used string) {
 	if user == used {
 		return
 	}

@@ -129,6 +129,8 @@ func (w *window) count() {
 			w.countHanging(s)
 		case s.Measure == summary.Delivery:
 			w.countDelivery(s)
+		case s.Measure == summary.ImpliedCall:
+			w.countImpliedCall(s)
 		}
 	}
 
@@ -236,11 +238,25 @@ func (w *window) countRequest(s *summary.Sample) {
 
 // countHanging counts a request that has not ended. It has no name yet, because its first span is still open.
 func (w *window) countHanging(s *summary.Sample) {
-	op := cmp.Or(w.profile.byKey[Operation{Class: Request, Service: s.Service}], w.profile.byKey[Operation{Class: Job, Service: s.Service}])
-
-	if op != nil {
+	if op := w.profile.workOf(s.Service); op != nil {
 		w.addHarm(op, Harm{Kind: Unfinished, Owner: s.Service}, s, s.Count, 0)
 	}
+}
+
+// countImpliedCall counts a call without a client span as a proxy's request to its backend is counted.
+func (w *window) countImpliedCall(s *summary.Sample) {
+	if op := w.profile.workOf(s.Service); op != nil {
+		w.addCallee(op, s)
+	}
+
+	if op := w.profile.byKey[Operation{Class: Call, Service: s.Service, Peer: s.Peer}]; op != nil && s.Peer != (summary.Peer{}) {
+		w.addCallee(op, s)
+	}
+}
+
+// workOf returns the operation for all requests of a service, or else for all its jobs, or nil.
+func (p *Profile) workOf(service string) *operation {
+	return cmp.Or(p.byKey[Operation{Class: Request, Service: service}], p.byKey[Operation{Class: Job, Service: service}])
 }
 
 func (w *window) countDelivery(s *summary.Sample) {

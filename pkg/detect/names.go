@@ -23,21 +23,22 @@ func (p *Profile) Table(links []identity.Link) *identity.Table {
 	var rows []*summary.Row
 
 	for _, op := range p.Operations {
-		if op.wider != nil || op.Key.Metric != "" {
+		// The names and the statements of calls tell their targets.
+		if op.wider != nil && op.Key.Class != Call || op.Key.Metric != "" {
 			continue
 		}
 
 		row := &summary.Row{Key: op.Key.Key()}
+		if op.LastSuccess == 0 {
+			row.Outcome = summary.Failed
+		}
+
 		if op.Key.Class == Entry || op.Key.Class == Message {
 			row.Role = summary.Request
 			row.Peer = summary.Peer{}
 		}
 
 		rows = append(rows, row)
-
-		if op.Key.Class != Call {
-			continue
-		}
 
 		for _, callee := range slices.Sorted(maps.Keys(op.Callees)) {
 			answered := *row
@@ -49,10 +50,9 @@ func (p *Profile) Table(links []identity.Link) *identity.Table {
 	return identity.New(senders, rows, slices.Concat(links, p.Edges.links()))
 }
 
-// Key returns the key that the identity table has for the widest level of an operation.
+// Key returns the key that the identity table has for an operation.
 func (o Operation) Key() summary.Key {
-	o = o.widest()
-	k := summary.Key{Step: summary.Step{Service: o.Service, Name: o.Name, Peer: o.Peer}, Role: summary.Request}
+	k := summary.Key{Step: summary.Step{Service: o.Service, Name: o.Name, Detail: o.Detail, Peer: o.Peer}, Role: summary.Request}
 
 	switch {
 	case o.Class != Call:
@@ -63,21 +63,6 @@ func (o Operation) Key() summary.Key {
 	}
 
 	return k
-}
-
-// Backends yields each proxy without client spans with each of its backends. No call shows these dependencies.
-func (p *Profile) Backends(yield func(proxy, backend string) bool) {
-	for _, op := range p.Operations {
-		if op.Key.Class != Request || op.wider != nil {
-			continue
-		}
-
-		for _, backend := range slices.Sorted(maps.Keys(op.Callees)) {
-			if !yield(op.Key.Service, backend) {
-				return
-			}
-		}
-	}
 }
 
 // ServiceIDs returns the IDs of all senders.

@@ -53,7 +53,7 @@ type operation struct {
 	// UsualSeconds is the usualQuantile of Durations.
 	UsualSeconds float64
 
-	// Callees counts the calls that each service has answered, or the requests that it has answered for a proxy.
+	// Callees counts the calls that each service has answered, or for requests and jobs, the calls without a client span.
 	Callees map[string]float64
 	// Calls counts the calls of the requests, by their operation without its statement, and again by its widest level.
 	// The zero key has all of them.

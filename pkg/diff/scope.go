@@ -76,6 +76,7 @@ func (c *comparison) selectRows() error {
 			c.unfinished = append(c.unfinished, r)
 		case r.Measure == summary.Hanging:
 			c.hanging = append(c.hanging, r)
+		case r.Measure == summary.ImpliedCall: // it only shows a dependency
 		default:
 			c.spans = append(c.spans, r)
 		}

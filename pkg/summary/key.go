@@ -61,6 +61,9 @@ const (
 	// Delivery counts a message for each of its usual consumers, DeliveryTime after it was sent. It has the outcome OK
 	// if that consumer had handled it by then, and otherwise Failed.
 	Delivery
+	// ImpliedCall counts a request whose parent span belongs to another service, but is no call. It has the step of that
+	// parent, with the request as its Callee, and has no time. It has a Peer only if the parent has opened a connection.
+	ImpliedCall
 )
 
 // Flags describe the position of a span in its trace.

@@ -74,3 +74,33 @@ func TestHangIsCountedWhetherOrNotItsRequestHasEnded(t *testing.T) {
 	assert.Equal(t, want, rowsOf(t, summary.Hanging, ServiceSpans("web", query(), request(60_000))))
 	assert.Empty(t, rowsOf(t, summary.Hanging, ServiceSpans("web", query(), request(4000))))
 }
+
+func TestCallWithoutAClientSpanIsCounted(t *testing.T) {
+	request := func() *tracev1.Span { return NewSpan(1, 1, 0, "GET /orders", KindServer, 0, 100) }
+	server := func(service string, id, parent int) *tracev1.ResourceSpans {
+		return ServiceSpans(service, NewSpan(1, uint64(id), uint64(parent), "Check", KindServer, 10, 20))
+	}
+
+	for _, c := range []struct {
+		name  string
+		spans []*tracev1.ResourceSpans
+		want  []string
+	}{
+		{
+			name:  "below an internal span",
+			spans: []*tracev1.ResourceSpans{ServiceSpans("web", request(), NewSpan(1, 2, 1, "authorize", KindInternal, 5, 25)), server("policy", 3, 2)},
+			want:  []string{"1 web authorize: owner= outcome=0 status= seconds=0.0"},
+		},
+		{
+			name:  "two servers below a request",
+			spans: []*tracev1.ResourceSpans{ServiceSpans("web", request()), server("policy", 2, 1), server("stock", 3, 1)},
+			want:  []string{"1 web GET /orders: owner= outcome=0 status= seconds=0.0", "1 web GET /orders: owner= outcome=0 status= seconds=0.0"},
+		},
+		{
+			name:  "below a client span",
+			spans: []*tracev1.ResourceSpans{ServiceSpans("web", request(), NewSpan(1, 2, 1, "GET", KindClient, 5, 25)), server("policy", 3, 2)},
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) { assert.Equal(t, c.want, rowsOf(t, summary.ImpliedCall, c.spans...)) })
+	}
+}

@@ -37,6 +37,7 @@ func (g *graphBuilder) post() []posting {
 	l.postings = l.postings[:0]
 
 	g.postHanging()
+	g.postImpliedCalls()
 
 	if !g.divide() {
 		return l.postings
