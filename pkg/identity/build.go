@@ -221,7 +221,6 @@ func (t *Table) ownerOf(s Sender, isShared map[string]bool) (owner *Entity, evid
 		{"It is the only sender on the host of this dependency.", func(e *Entity) bool { return e.isAt(host) && !isShared[host] }},
 		{"It has the host of this store and the name of its system.", func(e *Entity) bool { return e.isAt(host) && entity.SameSystem(e.system, name) }},
 		{"It has no host, and the name of the system of only this store.", func(e *Entity) bool { return host == "" && entity.SameSystem(e.system, name) }},
-		{"Its name is the last part of the name of this service.", func(e *Entity) bool { return e.IsTraced && strings.HasSuffix(e.Name, "."+name) }},
 		{"It has the same name, and no other namespace or environment.", func(e *Entity) bool { return e.Name == name }},
 	}
 	for _, rule := range rules {

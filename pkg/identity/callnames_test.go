@@ -59,10 +59,3 @@ func TestMembersOfAStoreAreItsReplicas(t *testing.T) {
 	require.Same(t, table.Callee(&first.Key), table.Callee(&second.Key))
 	require.Equal(t, "10.0.0.15:2379", table.ReplicaAt("10.0.0.15:2379"))
 }
-
-func TestSenderWithAShortNameJoinsItsService(t *testing.T) {
-	traced := Sender{entity.Resource{Service: entity.Service{Name: "temporal.matching"}}, entity.Traces}
-	table := New([]Sender{traced, logsOn("matching", "temporal")}, nil, nil)
-
-	require.Equal(t, "temporal.matching", table.Sender("matching", "temporal").Name)
-}
