@@ -125,6 +125,18 @@ func (a *Alert) IsSymptom() bool {
 	}
 }
 
+// IsState reports whether the alert is about a bad state, such as a crash loop. The knowledge base names the kinds of those.
+func (a *Alert) IsState() bool {
+	switch a.Kind {
+	case detect.Failed, detect.Rejected, detect.Degraded, detect.Unanswered, detect.Slow, detect.Unfinished, detect.Missing,
+		detect.Silence, detect.StoppedWork, detect.FailingWork, detect.SilentReplica, detect.SkippedCall, detect.MoreCalls,
+		detect.LostContext, detect.NewErrorLog, detect.LostTelemetry, detect.Backlog, detect.HighCPU, detect.HighMemory:
+		return false
+	default:
+		return true
+	}
+}
+
 // IsOfJobs reports whether the alert counts work of its service for which no caller waits.
 func (a *Alert) IsOfJobs() bool {
 	if a.Class == detect.Job || a.Kind == detect.StoppedWork {

@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/entity"
 )
 
 // maxNamedOperations limits the operations that Impact.OtherOperations names.
@@ -146,10 +147,10 @@ func (i Impact) Errors() []alert.Error {
 // Name returns the service and the operation, as in "web (POST /checkout)".
 func (h *Harm) Name() string {
 	if h.Operation == "" {
-		return nameOf(h.ServiceID)
+		return entity.ServiceName(h.ServiceID)
 	}
 
-	return nameOf(h.ServiceID) + " (" + h.Operation + ")"
+	return entity.ServiceName(h.ServiceID) + " (" + h.Operation + ")"
 }
 
 // symptomFormats states the harms that count no requests and have no statement of their own.
@@ -174,9 +175,9 @@ func (h *Harm) String() string {
 	case h.Main.Statement != "":
 		return h.Main.Statement
 	case h.Kind == detect.NewErrorLog:
-		return nameOf(h.ServiceID) + " logs a new error."
+		return entity.ServiceName(h.ServiceID) + " logs a new error."
 	case h.Kind == detect.LostTelemetry:
-		return "The spans of " + nameOf(h.OwnerID) + " are missing."
+		return "The spans of " + entity.ServiceName(h.OwnerID) + " are missing."
 	case !h.CountsRequests():
 		return fmt.Sprintf(cmp.Or(symptomFormats[h.Kind], "%s behaves unusually."), h.Name())
 	case h.Kind == detect.Slow && t.Timed > 0:
@@ -196,7 +197,7 @@ func (h *Harm) subject() string {
 	case isOfCalls && h.OwnerID == h.ServiceID:
 		return "calls from " + h.Name()
 	case isOfCalls:
-		return "calls from " + h.Name() + " to " + nameOf(h.OwnerID)
+		return "calls from " + h.Name() + " to " + entity.ServiceName(h.OwnerID)
 	case h.Main.Class == detect.Message:
 		return "messages for " + h.Name()
 	case h.Main.IsOfJobs():

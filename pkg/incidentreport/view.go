@@ -36,6 +36,9 @@ func CandidateTitle(c *diagnosisv1.Candidate) string {
 	return fmt.Sprintf("%s (%s at %s)", c.GetTitle(), verb, c.GetChangeTime().AsTime().Format(time.TimeOnly))
 }
 
+// OtherFaultLabel precedes each of IncidentView.other_faults.
+const OtherFaultLabel = "Also"
+
 // CandidateLabel returns the certainty of a view, or a label such as "Suspect A" if it has several candidates.
 func CandidateLabel(view *diagnosisv1.IncidentView, index int) string {
 	if len(view.GetCandidates()) > 1 {

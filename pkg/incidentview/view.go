@@ -36,6 +36,7 @@ func Build(i *diagnosisv1.Incident) *diagnosisv1.IncidentView {
 
 	b.setImpact()
 	b.setCause()
+	b.setOtherFaults()
 	b.setGroups()
 	b.setPath()
 	b.setStep()

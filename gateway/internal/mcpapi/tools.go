@@ -105,6 +105,10 @@ func describeView(view *diagnosisv1.IncidentView) string {
 		text += field("entity", c.GetEntity()) + field("cause", c.GetTitle())
 	}
 
+	for _, c := range view.GetOtherFaults() {
+		text += field("also", c.GetTitle())
+	}
+
 	return text
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/internal/truncate"
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/opinion"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
@@ -83,10 +84,7 @@ func (e Event) Masked() Event {
 		&e.Opinion.Conclusion, &e.Opinion.WhatHappened, &e.Opinion.NextStep,
 	}
 
-	in.View.Candidates = slices.Clone(in.View.Candidates)
 	texts = append(texts, viewTexts(&in.View)...)
-
-	e.Alert.View.Candidates = slices.Clone(e.Alert.View.Candidates)
 	texts = append(texts, &e.Alert.Impact, &e.Alert.Cause)
 	texts = append(texts, viewTexts(&e.Alert.View)...)
 
@@ -149,6 +147,9 @@ type Incident struct {
 	Importance       string `json:"importance,omitempty"`
 	ImportanceReason string `json:"importanceReason,omitempty"`
 	Team             string `json:"team,omitempty"`
+	// OtherServices names the entities with symptoms that the cause does not explain, and OtherTeams their further teams.
+	OtherServices []string `json:"otherServices,omitempty"`
+	OtherTeams    []string `json:"otherTeams,omitempty"`
 	// Operations has the harmed operations. An incident that pages omits those whose own harm would not.
 	Operations []Operation `json:"operations,omitempty"`
 	// Operation is the worst affected operation, and FailureRatio the share of its requests that failed.
@@ -278,6 +279,14 @@ func Summarize(in *diagnosisv1.Incident) Incident {
 		UndoneRevert: Clip(incidentreport.DescribeUndoneRevert(in)),
 		Importance:   in.GetImportance(), ImportanceReason: Clip(in.GetImportanceReason()), Team: Clip(in.GetTeam()),
 		Operations: summarizeOperations(in), Alerts: announcedAlerts(in), View: summarizeView(in),
+	}
+
+	for _, id := range in.GetOtherOriginIds() {
+		out.OtherServices = append(out.OtherServices, Clip(entity.ServiceName(id)))
+	}
+
+	for _, team := range in.GetOtherTeams() {
+		out.OtherTeams = append(out.OtherTeams, Clip(team))
 	}
 
 	facts := in.GetDifference().GetFacts()

@@ -125,14 +125,14 @@ func (p *Page) add(label, text string) {
 	}
 }
 
-// causeLines returns each candidate, followed by its error or else its fact.
+// causeLines returns each candidate and each other fault, followed by its error or else its fact.
 func (m Message) causeLines() (lines []Line) {
 	view := m.Incident.View
 	if len(view.Candidates) == 0 && view.Certainty != "" {
-		return []Line{{Label: view.Certainty}}
+		lines = append(lines, Line{Label: view.Certainty})
 	}
 
-	for _, c := range view.Candidates {
+	for _, c := range slices.Concat(view.Candidates, view.OtherFaults) {
 		lines = append(lines, Line{Label: c.Label, Text: c.Title})
 
 		switch {

@@ -37,7 +37,7 @@ func summarizeOperations(in *diagnosisv1.Incident) (all []Operation) {
 func (i Incident) Scope() Scope {
 	s := Scope{Teams: []string{i.Team}, Importances: []string{i.Importance}, Environments: []string{i.Environment}, Services: []string{i.Cause.Service}}
 
-	var harmed Scope
+	harmed := Scope{Teams: i.OtherTeams, Services: slices.Clone(i.OtherServices)}
 	for _, op := range i.Operations {
 		harmed.Services = append(harmed.Services, op.Service)
 		harmed.Routes = append(harmed.Routes, op.Route)

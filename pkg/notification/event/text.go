@@ -257,8 +257,8 @@ func (m Message) place() string {
 	if m.Tenant != "" {
 		parts = append(parts, "tenant "+m.Tenant)
 	}
-	if m.Incident.Team != "" {
-		parts = append(parts, "team "+m.Incident.Team)
+	for _, team := range nonEmpty(append([]string{m.Incident.Team}, m.Incident.OtherTeams...)...) {
+		parts = append(parts, "team "+team)
 	}
 	return strings.Join(parts, ", ")
 }

@@ -30,6 +30,8 @@ type View struct {
 	Certainty  string
 	Candidates []Candidate `json:",omitempty"`
 	Cohort     string      `json:",omitempty"`
+	// OtherFaults has the symptoms that no candidate explains.
+	OtherFaults []Candidate `json:",omitempty"`
 	// Step is the title of the next step, and StepDetail its further sentences.
 	Step, StepDetail string `json:",omitempty"`
 	// Command carries out the step. It is empty if it would exceed maxCommandBytes, and is never cut or masked.
@@ -76,6 +78,10 @@ func summarizeView(in *diagnosisv1.Incident) View {
 		out.Candidates = append(out.Candidates, candidate)
 	}
 
+	for _, c := range view.GetOtherFaults() {
+		out.OtherFaults = append(out.OtherFaults, Candidate{Label: incidentreport.OtherFaultLabel, Title: Clip(c.GetTitle()), Error: Clip(c.GetError())})
+	}
+
 	return out
 }
 
@@ -114,16 +120,25 @@ func (v View) withoutDetails() View {
 		hasSupport = hasSupport || c.Error != "" || c.Fact != ""
 	}
 
+	v.OtherFaults = slices.Clone(v.OtherFaults)
+	for i := 1; i < len(v.OtherFaults); i++ {
+		v.OtherFaults[i].Error = ""
+	}
+
 	return v
 }
 
-// viewTexts returns the strings of v that may quote telemetry.
+// viewTexts returns the strings of v that may quote telemetry. It first replaces the slices of v with copies.
 func viewTexts(v *View) []*string {
 	all := []*string{&v.Title, &v.Now, &v.Before, &v.Total, &v.Origin, &v.Cohort, &v.Step, &v.StepDetail, &v.Ending}
 
-	for i := range v.Candidates {
-		c := &v.Candidates[i]
-		all = append(all, &c.Title, &c.Error, &c.Frame, &c.Fact)
+	for _, list := range []*[]Candidate{&v.Candidates, &v.OtherFaults} {
+		*list = slices.Clone(*list)
+
+		for i := range *list {
+			c := &(*list)[i]
+			all = append(all, &c.Title, &c.Error, &c.Frame, &c.Fact)
+		}
 	}
 
 	return all

@@ -87,7 +87,7 @@ func checkIncidents(truth grade.Truth, incidents []grade.Incident) []replay.Chec
 	pages := truth.MatchPages(incidents)
 
 	checks := []replay.Check{
-		checkCount("one incident per fault", len(incidents), len(truth.Faults)),
+		checkCount("one incident per onset", len(incidents), truth.Onsets()),
 		checkCount("no repeated or false page", len(pages.Repeated)+len(pages.False), 0),
 		checkCount("no resolution during a fault", len(pages.FalseAllClears), 0),
 		checkCount("no wrong cause is confirmed", final.WronglyConfirmed, 0),

@@ -50,6 +50,7 @@ func details(i *diagnosisv1.Incident) (t cli.Table) {
 	}
 	t.Field("Importance:", i.GetImportance(), i.GetImportanceReason())
 	t.Field("Team:", i.GetTeam(), i.GetTeamReason())
+	t.Field("Other teams:", strings.Join(i.GetOtherTeams(), ", "))
 	t.Field("Environment:", i.GetEnvironment())
 	t.Field("Services:", serviceLabels(i.GetServiceIds()))
 

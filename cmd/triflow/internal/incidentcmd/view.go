@@ -62,6 +62,10 @@ func (f ViewFlags) answers(i *diagnosisv1.Incident, view *diagnosisv1.IncidentVi
 		t.Field("Code", c.GetFrame())
 	}
 
+	for _, c := range view.GetOtherFaults() {
+		t.Field(incidentreport.OtherFaultLabel, c.GetTitle(), cut(c.GetError(), maxErrorWidth))
+	}
+
 	var met, missing []string
 
 	for _, reason := range view.GetReasons() {

@@ -141,7 +141,7 @@ func matchesEntry(in *diagnosisv1.ListIncidentsRequest, during interval, e store
 // matchesGrade applies the filters by severity and team.
 func matchesGrade(in *diagnosisv1.ListIncidentsRequest, i *diagnosisv1.Incident) bool {
 	hasSeverity := len(in.GetSeverity()) == 0 || slices.Contains(in.GetSeverity(), i.GetSeverity())
-	hasTeam := in.GetTeam() == "" || in.GetTeam() == i.GetTeam()
+	hasTeam := in.GetTeam() == "" || in.GetTeam() == i.GetTeam() || slices.Contains(i.GetOtherTeams(), in.GetTeam())
 	return hasSeverity && hasTeam
 }
 

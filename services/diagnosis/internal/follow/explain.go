@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -12,13 +11,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/alert"
-	"github.com/triflow/triflow/pkg/cause/evidence"
 	causeexplain "github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/remediation/playbook"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/bundle"
 	"github.com/triflow/triflow/services/diagnosis/internal/explain"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
@@ -181,6 +179,7 @@ func (s *step) explain(ctx context.Context, c *change) *explain.Result {
 	if c.mayReplaceCause(found.Diagnosis) {
 		report.SetDiagnosis(c.record, found.Scene, found.Diagnosis)
 		s.describe(c)
+		c.setOtherOrigins(found)
 
 		c.bundle = &bundle.Bundle{Scene: found.Scene, Knowledge: s.deps.Files, Arguments: found.Arguments}
 	}
@@ -274,53 +273,37 @@ func (s *step) joinSameFault(c *change, found *explain.Result) error {
 		return nil
 	}
 
-	next := explained(c, found.Scene)
-
-	var (
-		candidates []*change
-		earlier    []incident.Explained
-	)
-
 	for _, other := range s.active {
 		isExplained := other.hadPaged || other.record.GetGroup().GetExplanationTime() == s.Time
 		if other == c || !isExplained || !other.alerts.Pages() || !other.alerts.IsOpen() || other.record.GetManualEnd() != 0 {
 			continue
 		}
 
-		theirs := explained(other, found.Scene)
-
-		if report.SameEntity(c.incident(), other.incident()) && incident.SharesCause(theirs, next, s.Graph) {
+		if s.isSameFault(other, c) {
 			s.merge(c, other, fmt.Sprintf("%s is also the cause of these symptoms.", entity.ServiceName(cause)))
-			return nil
+			break
 		}
-
-		if s.admits(other, c.alerts.Lead()) {
-			candidates = append(candidates, other)
-			earlier = append(earlier, theirs)
-		}
-	}
-
-	if n, link := incident.FindExplained(earlier, next, found.Diagnosis.Facts, s.Graph); n >= 0 {
-		s.merge(c, candidates[n], link)
 	}
 
 	return nil
 }
 
-// explained returns the alerts of an incident with its first cause. scene has the nodes of the replicas.
-func explained(c *change, scene *evidence.Snapshot) incident.Explained {
-	cause := report.FirstCause(c.incident())
-	e := incident.Explained{Group: c.alerts, CauseID: cause.GetServiceId(), Error: cause.GetErrorText(), Node: cause.GetNode()}
+// isSameFault reports whether two incidents have one cause. The ranking tends to blame a fault that is already there, so a mere
+// suspect needs calls between the incidents, and a much later incident needs the same origin and the same fault type.
+func (s *step) isSameFault(earlier, next *change) bool {
+	start, last := earlier.alerts.Range()
+	nextStart, _ := next.alerts.Range()
 
-	if instances := cause.GetInstances(); len(instances) == 1 {
-		e.Node = causeexplain.SuspectHost(scene, e.CauseID, instances[0])
+	switch {
+	case !report.SameEntity(earlier.incident(), next.incident()):
+		return false
+	case since(start, nextStart).Abs() <= incident.SpreadTime:
+		return next.incident().GetVerdict() != diagnosisv1.Verdict_VERDICT_INCONCLUSIVE || earlier.alerts.IsConnected(next.alerts, s.Graph)
 	}
 
-	if edit := playbook.EditOf(c.incident(), cause); edit != nil {
-		e.Object = path.Join(edit.GetObject().GetKind(), edit.GetObject().GetNamespace(), edit.GetObject().GetName())
-	}
+	hasSameType := report.FirstCause(earlier.incident()).GetFaultType() == report.FirstCause(next.incident()).GetFaultType()
 
-	return e
+	return hasSameType && nextStart <= last && earlier.alerts.HasOrigin(next.alerts.Lead().OwnerID)
 }
 
 // merge moves all alerts of an incident into another one.

@@ -16,7 +16,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/evidence"
+	causeexplain "github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/detect"
@@ -203,7 +205,12 @@ func (f *fakeStores) Explain(ctx context.Context, req explain.Request) (*explain
 		d.Changes = append(d.Changes, result.Change{Change: evidence.Change{Time: e.At(), Entity: e.Entity, Edit: &f.edits[i]}})
 	}
 
-	return &explain.Result{Diagnosis: d, Scene: &evidence.Snapshot{Edits: f.edits}}, nil
+	d.Facts.Entities = map[string]cause.Entity{}
+	for id, node := range graph {
+		d.Facts.Entities[id] = cause.Entity{IsTraced: node.IsTraced, Dependencies: node.Uses}
+	}
+
+	return &explain.Result{Diagnosis: d, Scene: &evidence.Snapshot{Edits: f.edits}, Arguments: &causeexplain.Arguments{}}, nil
 }
 
 func (f *fakeStores) Edits(context.Context, evidence.Range) ([]evidence.Edit, error) {

@@ -126,15 +126,6 @@ func (s *step) find(a *alert.Alert) (*change, string) {
 
 	candidates := slices.DeleteFunc(slices.Clone(s.active), func(c *change) bool { return !s.admits(c, a) })
 
-	// A page must not turn a notice into a second page for the same fault.
-	if a.Pages() {
-		paging := slices.DeleteFunc(slices.Clone(candidates), func(c *change) bool { return !c.alerts.Pages() })
-
-		if n, link := incident.Find(groupsOf(paging), a, s.Graph); n >= 0 {
-			return paging[n], link
-		}
-	}
-
 	if n, link := incident.Find(groupsOf(candidates), a, s.Graph); n >= 0 {
 		return candidates[n], link
 	}

@@ -148,6 +148,8 @@ func (g *grader) result() *diagnosisv1.Incident {
 		out.TeamReason = fmt.Sprintf("Rule %d assigns %s to %s.", team.Rule, nameOf(owned), team.Value)
 	}
 
+	out.OtherTeams = g.otherTeams(out.GetTeam())
+
 	for n, op := range g.operations[:min(len(g.operations), maxListed)] {
 		if n > 0 {
 			op.Summary = ""
@@ -169,7 +171,7 @@ func (g *grader) team() (rules.Setting, rules.Target) {
 	}
 
 	if g.causeID != "" {
-		candidates = slices.Insert(candidates, 0, g.causeWithRoute())
+		candidates = slices.Insert(candidates, 0, g.withRoute(g.causeID, g.cause))
 	}
 
 	for _, target := range candidates {
@@ -180,12 +182,26 @@ func (g *grader) team() (rules.Setting, rules.Target) {
 	return rules.Setting{}, rules.Target{}
 }
 
-// causeWithRoute returns the cause with its first harmed route, because teams may share a service.
-func (g *grader) causeWithRoute() rules.Target {
+// otherTeams returns Incident.OtherTeams.
+func (g *grader) otherTeams(first string) (teams []string) {
+	for _, id := range g.record.GetIncident().GetOtherOriginIds() {
+		origin := g.targetOf(id, "")
+		origin.Environment = cmp.Or(origin.Environment, g.cause.Environment)
+
+		if team := g.list.Team(g.withRoute(id, origin)).Value; team != "" && team != first {
+			teams = append(teams, team)
+		}
+	}
+
+	return slices.Compact(slices.Sorted(slices.Values(teams)))
+}
+
+// withRoute returns the target of an entity with its first harmed route, because teams may share a service.
+func (g *grader) withRoute(id string, target rules.Target) rules.Target {
 	for _, op := range g.operations {
-		if op.GetServiceId() == g.causeID && op.GetOperation() != "" {
+		if op.GetServiceId() == id && op.GetOperation() != "" {
 			return op.target
 		}
 	}
-	return g.cause
+	return target
 }

@@ -15,7 +15,7 @@ func IsActive(m *diagnosisv1.Mute, t time.Time) bool {
 }
 
 // MuteOf returns the mute that holds i, or nil. A muted caller does not hide the fault of its
-// dependency, and a muted dependency covers its effects on the callers.
+// dependency, and a muted dependency covers its effects on the callers, but no other fault of the incident.
 func MuteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (found *diagnosisv1.Mute) {
 	if !IsOpen(i) {
 		now = i.GetEndTime().AsTime()
@@ -32,7 +32,7 @@ func MuteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (
 		at = location{}
 	}
 
-	for _, service := range services {
+	for _, service := range slices.Concat(i.GetOtherOriginIds(), services) {
 		found = findMute(mutes, service, at, now)
 		if found == nil {
 			return nil

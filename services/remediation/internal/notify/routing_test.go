@@ -36,6 +36,27 @@ func TestNewTeamNeitherRepeatsNorEndsAPage(t *testing.T) {
 	})
 }
 
+func TestTeamOfAnotherFaultIsPaged(t *testing.T) {
+	cfg := Config{Slack: URLs{"*=http://a#team=a", "*=http://b#team=b", "*=http://c#team=c", "*=http://all"}}
+
+	withNotifier(t, cfg, func(_ *testing.T, f *fixture) {
+		s := f.newScenario("cart")
+		s.incident.Team = "a"
+		s.incident.OtherTeams = []string{"b"}
+		s.open(critical, planWait)
+
+		// The alert of a third fault fires after the page.
+		s.incident.OtherTeams = []string{"b", "c"}
+		s.open(critical, planWait)
+
+		for _, host := range []string{"a", "b", "all"} {
+			f.expect(host, "CRITICAL.*team a, team b")
+		}
+
+		f.expect("c", "CRITICAL.*team c")
+	})
+}
+
 func TestImportantHarmPagesAfterARuleHasLoweredTheIncident(t *testing.T) {
 	for importance, lowered := range map[string]diagnosisv1.Severity{"low": info, "medium": warning} {
 		withNotifier(t, Config{Slack: URLs{"*=http://all"}}, func(_ *testing.T, f *fixture) {

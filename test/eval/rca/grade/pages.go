@@ -213,3 +213,12 @@ func (i Incident) causeOf(m incidentreport.Message) Cause {
 	}
 	return named
 }
+
+// Onsets returns the number of faults, but counts faults that start together once. They share an incident.
+func (t *Truth) Onsets() (n int) {
+	for i, f := range t.Faults {
+		n += count(t.startingWith(f)[0] == i)
+	}
+
+	return n
+}

@@ -23,7 +23,7 @@ export function Cause({
   frame: Frame;
   question: ComponentChildren;
 }) {
-  const { certainty, certaintyLabel, origin, candidates, reasons } = viewOf(incident);
+  const { certainty, certaintyLabel, origin, candidates, otherFaults, reasons } = viewOf(incident);
   const example = useExample(incident);
   const hasRivals = candidates.length > 1;
 
@@ -54,6 +54,14 @@ export function Cause({
         ))}
       </div>
       <ImplicatedEdit incident={incident} />
+      {otherFaults.map((fault) => (
+        <div key={fault.entityId}>
+          <p class="answer-origin">
+            <span class="muted">Also:</span> {fault.title}
+          </p>
+          {fault.error && <ErrorQuote candidate={fault} stackTrace="" />}
+        </div>
+      ))}
       <div class="answer-foot">
         <ul class="reasons">
           {reasons.map(({ text, met }) => (

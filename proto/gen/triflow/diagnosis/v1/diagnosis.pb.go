@@ -976,7 +976,12 @@ type Incident struct {
 	// Set if a language model is enabled for the tenant, or has been asked about the incident.
 	SecondOpinion *SecondOpinion `protobuf:"bytes,44,opt,name=second_opinion,json=secondOpinion,proto3" json:"second_opinion,omitempty"`
 	// The other fields, as people read them.
-	View          *IncidentView `protobuf:"bytes,45,opt,name=view,proto3" json:"view,omitempty"`
+	View *IncidentView `protobuf:"bytes,45,opt,name=view,proto3" json:"view,omitempty"`
+	// The IDs of the entities in which paging alerts begin that the first cause does not explain, sorted. Each may be
+	// a separate fault that began at the same time.
+	OtherOriginIds []string `protobuf:"bytes,46,rep,name=other_origin_ids,json=otherOriginIds,proto3" json:"other_origin_ids,omitempty"`
+	// The teams of those entities, sorted and without team. They are notified too.
+	OtherTeams    []string `protobuf:"bytes,47,rep,name=other_teams,json=otherTeams,proto3" json:"other_teams,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1322,6 +1327,20 @@ func (x *Incident) GetSecondOpinion() *SecondOpinion {
 func (x *Incident) GetView() *IncidentView {
 	if x != nil {
 		return x.View
+	}
+	return nil
+}
+
+func (x *Incident) GetOtherOriginIds() []string {
+	if x != nil {
+		return x.OtherOriginIds
+	}
+	return nil
+}
+
+func (x *Incident) GetOtherTeams() []string {
+	if x != nil {
+		return x.OtherTeams
 	}
 	return nil
 }
@@ -8157,7 +8176,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\x1a\x1ftriflow/diagnosis/v1/view.proto\"\xb0\x11\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\x1a\x1ftriflow/diagnosis/v1/view.proto\"\xfb\x11\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -8212,7 +8231,10 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"difference\x12;\n" +
 	"\x06alerts\x18+ \x03(\v2#.triflow.diagnosis.v1.IncidentAlertR\x06alerts\x12J\n" +
 	"\x0esecond_opinion\x18, \x01(\v2#.triflow.diagnosis.v1.SecondOpinionR\rsecondOpinion\x126\n" +
-	"\x04view\x18- \x01(\v2\".triflow.diagnosis.v1.IncidentViewR\x04view\"\x90\x05\n" +
+	"\x04view\x18- \x01(\v2\".triflow.diagnosis.v1.IncidentViewR\x04view\x12(\n" +
+	"\x10other_origin_ids\x18. \x03(\tR\x0eotherOriginIds\x12\x1f\n" +
+	"\vother_teams\x18/ \x03(\tR\n" +
+	"otherTeams\"\x90\x05\n" +
 	"\rIncidentAlert\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1c\n" +

@@ -188,7 +188,9 @@ type IncidentView struct {
 	// It may be empty.
 	Ending string `protobuf:"bytes,16,opt,name=ending,proto3" json:"ending,omitempty"`
 	// Where the symptoms begin, such as "Calls from orders to db fail". It is a fact, and is set only beside suspects.
-	Origin        string `protobuf:"bytes,17,opt,name=origin,proto3" json:"origin,omitempty"`
+	Origin string `protobuf:"bytes,17,opt,name=origin,proto3" json:"origin,omitempty"`
+	// One statement for each of the first Incident.other_origin_ids that is no candidate. It has no fault type and no fact.
+	OtherFaults   []*Candidate `protobuf:"bytes,18,rep,name=other_faults,json=otherFaults,proto3" json:"other_faults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -340,6 +342,13 @@ func (x *IncidentView) GetOrigin() string {
 		return x.Origin
 	}
 	return ""
+}
+
+func (x *IncidentView) GetOtherFaults() []*Candidate {
+	if x != nil {
+		return x.OtherFaults
+	}
+	return nil
 }
 
 // ImpactView says who is affected.
@@ -998,7 +1007,7 @@ var File_triflow_diagnosis_v1_view_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_view_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/diagnosis/v1/view.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xb8\x06\n" +
+	"\x1ftriflow/diagnosis/v1/view.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xfc\x06\n" +
 	"\fIncidentView\x128\n" +
 	"\x06impact\x18\x01 \x01(\v2 .triflow.diagnosis.v1.ImpactViewR\x06impact\x12=\n" +
 	"\tcertainty\x18\x02 \x01(\x0e2\x1f.triflow.diagnosis.v1.CertaintyR\tcertainty\x12'\n" +
@@ -1019,7 +1028,8 @@ const file_triflow_diagnosis_v1_view_proto_rawDesc = "" +
 	"\romitted_facts\x18\x0e \x01(\x05R\fomittedFacts\x12\x16\n" +
 	"\x06cohort\x18\x0f \x01(\tR\x06cohort\x12\x16\n" +
 	"\x06ending\x18\x10 \x01(\tR\x06ending\x12\x16\n" +
-	"\x06origin\x18\x11 \x01(\tR\x06origin\"\xd7\x02\n" +
+	"\x06origin\x18\x11 \x01(\tR\x06origin\x12B\n" +
+	"\fother_faults\x18\x12 \x03(\v2\x1f.triflow.diagnosis.v1.CandidateR\votherFaults\"\xd7\x02\n" +
 	"\n" +
 	"ImpactView\x12\x14\n" +
 	"\x05title\x18\x01 \x01(\tR\x05title\x12\x16\n" +
@@ -1137,19 +1147,20 @@ var file_triflow_diagnosis_v1_view_proto_depIdxs = []int32{
 	7,  // 8: triflow.diagnosis.v1.IncidentView.chart:type_name -> triflow.diagnosis.v1.RequestChart
 	8,  // 9: triflow.diagnosis.v1.IncidentView.path:type_name -> triflow.diagnosis.v1.PathNode
 	9,  // 10: triflow.diagnosis.v1.IncidentView.groups:type_name -> triflow.diagnosis.v1.FactGroup
-	12, // 11: triflow.diagnosis.v1.ImpactView.tone:type_name -> triflow.diagnosis.v1.Tone
-	13, // 12: triflow.diagnosis.v1.ImpactView.figures:type_name -> triflow.diagnosis.v1.FactRow
-	13, // 13: triflow.diagnosis.v1.ImpactView.routes:type_name -> triflow.diagnosis.v1.FactRow
-	14, // 14: triflow.diagnosis.v1.Candidate.fact:type_name -> triflow.diagnosis.v1.Fact
-	15, // 15: triflow.diagnosis.v1.Candidate.change_time:type_name -> google.protobuf.Timestamp
-	12, // 16: triflow.diagnosis.v1.PathNode.tone:type_name -> triflow.diagnosis.v1.Tone
-	1,  // 17: triflow.diagnosis.v1.FactGroup.kind:type_name -> triflow.diagnosis.v1.FactGroupKind
-	14, // 18: triflow.diagnosis.v1.FactGroup.facts:type_name -> triflow.diagnosis.v1.Fact
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	4,  // 11: triflow.diagnosis.v1.IncidentView.other_faults:type_name -> triflow.diagnosis.v1.Candidate
+	12, // 12: triflow.diagnosis.v1.ImpactView.tone:type_name -> triflow.diagnosis.v1.Tone
+	13, // 13: triflow.diagnosis.v1.ImpactView.figures:type_name -> triflow.diagnosis.v1.FactRow
+	13, // 14: triflow.diagnosis.v1.ImpactView.routes:type_name -> triflow.diagnosis.v1.FactRow
+	14, // 15: triflow.diagnosis.v1.Candidate.fact:type_name -> triflow.diagnosis.v1.Fact
+	15, // 16: triflow.diagnosis.v1.Candidate.change_time:type_name -> google.protobuf.Timestamp
+	12, // 17: triflow.diagnosis.v1.PathNode.tone:type_name -> triflow.diagnosis.v1.Tone
+	1,  // 18: triflow.diagnosis.v1.FactGroup.kind:type_name -> triflow.diagnosis.v1.FactGroupKind
+	14, // 19: triflow.diagnosis.v1.FactGroup.facts:type_name -> triflow.diagnosis.v1.Fact
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_view_proto_init() }

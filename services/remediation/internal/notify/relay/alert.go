@@ -23,7 +23,7 @@ type Labels struct {
 	Fault                              event.Fault
 	Location                           event.Location
 	Team, Importance, Environment      string `json:",omitempty"`
-	// Reassigned is true if another team has an earlier alert for the incident. A route for all teams can exclude it.
+	// Reassigned is true if another team has the first alert for the incident. A route for all teams can exclude it.
 	Reassigned bool `json:",omitempty"`
 }
 
@@ -151,14 +151,20 @@ func (r *record) relabel() {
 
 // updateScope precedes an event by which receivers select the incident.
 func (r *record) updateScope() {
-	switch teams := r.AlertScope.Teams; {
-	case len(teams) == 0:
+	r.ReportedScope = r.Incident.Scope()
+
+	known := r.AlertScope.Teams
+	if len(known) == 0 {
+		known = []string{r.Incident.Team}
 		r.LaterTeams = nil
-	case !slices.Contains(teams, r.Incident.Team):
-		r.LaterTeams = append(slices.Clip(r.LaterTeams), r.Incident.Team)
 	}
 
-	r.ReportedScope = r.Incident.Scope()
+	for _, team := range r.ReportedScope.Teams {
+		if !slices.Contains(known, team) {
+			r.LaterTeams = append(slices.Clip(r.LaterTeams), team)
+		}
+	}
+
 	r.AlertScope = r.AlertScope.Union(r.ReportedScope)
 }
 

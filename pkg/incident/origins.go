@@ -1,0 +1,58 @@
+package incident
+
+import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/detect"
+)
+
+// minWaitSeconds separates a timeout from a request that fails at once. It is a guess.
+const minWaitSeconds = 0.5
+
+// OtherOrigins returns the entities with paging alerts that the entity causeID does not explain, sorted. The cause explains its
+// users, its dependencies, and the entities that have one of their errors. However, a slowdown and failures that occur at once do
+// not explain each other.
+func (g Group) OtherOrigins(causeID string, graph alert.Graph) (ids []string) {
+	users, dependencies, system := graph.Users(causeID), graph.Dependencies(causeID), graph.Connected(causeID)
+
+	var waits, failsAtOnce bool
+
+	for _, a := range g.Deciding() {
+		if hasOrigin(a) && users[a.OwnerID] && dependencies[a.OwnerID] {
+			waits = waits || isWait(a)
+			failsAtOnce = failsAtOnce || !isWait(a)
+		}
+	}
+
+	isExplained := func(a *alert.Alert) bool {
+		switch id := a.OwnerID; {
+		case a.IsState():
+			return users[id] || dependencies[id]
+		case !hasOrigin(a): // work stops and errors are logged anywhere in the system of a fault
+			return system[id] || !graph[id].IsTraced
+		case users[id]: // retries delay the users of an entity that fails
+			return isWait(a) || failsAtOnce || !waits
+		case dependencies[id], a.ClientID == causeID:
+			return !isWait(a) || waits || !failsAtOnce
+		default:
+			return false
+		}
+	}
+
+	// The log of a service repeats its failures, and so does not explain them.
+	explained := slices.DeleteFunc(slices.Clone(g.Deciding()), func(a *alert.Alert) bool { return !hasOrigin(a) || !isExplained(a) })
+
+	for _, a := range g {
+		if a.Pages() && a.OwnerID != "" && !isExplained(a) && !explained.quotes(a) {
+			ids = append(ids, a.OwnerID)
+		}
+	}
+
+	return slices.Compact(slices.Sorted(slices.Values(ids)))
+}
+
+// isWait reports whether the requests of an alert with an origin are slow, or fail only after some time.
+func isWait(a *alert.Alert) bool {
+	return a.Kind == detect.Slow || a.Total.AddedSeconds >= minWaitSeconds*max(1, a.Total.Harmed)
+}
