@@ -19,6 +19,9 @@ import (
 // nodeApplication is the test application of package node. Its many faults are Kubernetes edits, and resemble each other.
 const nodeApplication = "node"
 
+// openedRecordings lists the sealed recordings that the fit may use. The others are kept to score a system that Triflow has not seen.
+var openedRecordings = []string{"keycloak", "kubernetes", "restate", "strapi", "temporal", "wagtail"}
+
 // The files beside the bundles of a recording.
 const (
 	incidentsFile = "incidents.json"
@@ -50,7 +53,11 @@ func findRecordings(dataDir string) (all []recording) {
 	}
 
 	// A recording with several faults is named for its application, and is also replayed without its spans.
-	add("", "lab/recordings/*", "lab/sealed/*")
+	add("", "lab/recordings/*")
+
+	for _, name := range openedRecordings {
+		add("", filepath.Join("lab/sealed", name))
+	}
 
 	if dataDir != "" {
 		add("", filepath.Join(dataDir, "rca/identity"), filepath.Join(dataDir, "rca/mailman"))
