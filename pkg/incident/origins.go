@@ -52,6 +52,18 @@ func (g Group) OtherOrigins(causeID string, graph alert.Graph) (ids []string) {
 	return slices.Compact(slices.Sorted(slices.Values(ids)))
 }
 
+// WithoutOrigins returns the alerts that begin in none of some entities. It returns g if none of those alerts has an origin and
+// pages, because the entities then have the only fault.
+func (g Group) WithoutOrigins(ids []string) Group {
+	rest := slices.DeleteFunc(slices.Clone(g), func(a *alert.Alert) bool { return slices.Contains(ids, a.OwnerID) })
+
+	if !slices.ContainsFunc(rest, func(a *alert.Alert) bool { return a.Pages() && (hasOrigin(a) || a.IsState()) }) {
+		return g
+	}
+
+	return rest
+}
+
 // isWait reports whether the requests of an alert with an origin are slow, or fail only after some time.
 func isWait(a *alert.Alert) bool {
 	return a.Kind == detect.Slow || a.Total.AddedSeconds >= minWaitSeconds*max(1, a.Total.Harmed)

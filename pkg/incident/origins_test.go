@@ -52,3 +52,14 @@ func TestSlowdownAndImmediateFailuresDoNotExplainEachOther(t *testing.T) {
 	failed.Total.AddedSeconds = timeoutSeconds * failed.Total.Harmed
 	assert.Empty(t, Group{slow, failed}.OtherOrigins("postgres", shopGraph))
 }
+
+func TestFixNeedNotEndAnotherFault(t *testing.T) {
+	const present = 5 * time.Minute
+
+	fixed := harm{kind: detect.Failed, owner: "orders", last: time.Minute, isOver: true}.at(present)
+	other := harm{kind: detect.Failed, owner: "search"}.at(present)
+	log := harm{kind: detect.NewErrorLog, owner: "web"}.at(present)
+
+	assert.Equal(t, Group{fixed}, Group{fixed, other}.WithoutOrigins([]string{"search"}))
+	assert.Equal(t, Group{other, log}, Group{other, log}.WithoutOrigins([]string{"search"}), "the cause has no symptom")
+}

@@ -71,6 +71,8 @@ func (a *Analyzer) newCheck(name string, record *diagnosisv1.IncidentRecord) (ch
 		return check, err
 	}
 
+	check.Group = check.Group.WithoutOrigins(unaddressedOrigins(record.GetIncident()))
+
 	others, err := a.deps.Store.Select(name, maxIncidents, func(e store.Entry) bool { return e.IsFiring && e.ID != record.GetIncident().GetId() })
 	if err != nil {
 		return check, fmt.Errorf("read the open incidents: %w", err)
@@ -86,4 +88,16 @@ func (a *Analyzer) newCheck(name string, record *diagnosisv1.IncidentRecord) (ch
 	}
 
 	return check, nil
+}
+
+// unaddressedOrigins returns the origins of the faults that a fix of the cause need not end. A user may have named one of the other
+// faults as the cause.
+func unaddressedOrigins(i *diagnosisv1.Incident) []string {
+	ids := slices.Clone(i.GetOtherOriginIds())
+
+	if n := slices.Index(ids, i.GetFeedback().GetServiceId()); n >= 0 {
+		ids[n] = report.FirstCause(i).GetServiceId()
+	}
+
+	return ids
 }
