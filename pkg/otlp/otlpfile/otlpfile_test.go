@@ -12,7 +12,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/encoding/unicode/utf32"
 	"pgregory.net/rapid"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -88,6 +90,28 @@ func TestReadRejectsAnyDamage(t *testing.T) {
 		_, err := readAll([]byte(file))
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestErrorForOtherEncodingNamesUTF8(t *testing.T) {
+	for name, e := range map[string]encoding.Encoding{
+		"UTF-16LE without a byte order mark": unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
+		"UTF-16BE without a byte order mark": unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
+		"UTF-32LE without a byte order mark": utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM),
+		"UTF-32BE without a byte order mark": utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM),
+		"UTF-32LE":                           utf32.UTF32(utf32.LittleEndian, utf32.UseBOM),
+		"UTF-32BE":                           utf32.UTF32(utf32.BigEndian, utf32.UseBOM),
+	} {
+		file, err := e.NewEncoder().Bytes([]byte(jsonLines))
+		require.NoError(t, err)
+
+		_, err = readAll(file)
+		require.ErrorIs(t, err, ErrNoValidRecord, name)
+		require.ErrorContains(t, err, "save it as UTF-8", name)
+	}
+
+	_, err := readAll([]byte(jsonLines[:9]))
+	require.ErrorIs(t, err, ErrNoValidRecord)
+	require.NotContains(t, err.Error(), "UTF-8")
 }
 
 func TestSizeLimitAppliesToEachMessage(t *testing.T) {

@@ -69,6 +69,8 @@ func (r *Reader) Read(file io.Reader) (warnings []string, err error) {
 
 	// No binary format begins with a byte order mark.
 	s := scanner{Reader: r, in: &source{r: textfile.NewReader(file)}}
+	beginsWithNUL := bytes.Contains(s.in.peek(prefixBytes), []byte{0})
+
 	s.scan()
 
 	if err := cmp.Or(r.file.err, s.in.readError()); err != nil {
@@ -79,10 +81,15 @@ func (r *Reader) Read(file io.Reader) (warnings []string, err error) {
 	}
 
 	hasItems := r.file.hasItems || r.exports.Items() > earlierItems
-	if !hasItems && r.file.firstDamage != nil {
+
+	switch {
+	case hasItems || r.file.firstDamage == nil:
+		return r.file.warnings(), nil
+	case beginsWithNUL: // as a length prefix does, but also text in UTF-16 or UTF-32
+		return nil, fmt.Errorf("%w: %w; if the file is JSON, save it as UTF-8", ErrNoValidRecord, r.file.firstDamage)
+	default:
 		return nil, fmt.Errorf("%w: %w", ErrNoValidRecord, r.file.firstDamage)
 	}
-	return r.file.warnings(), nil
 }
 
 // emit calls visit, unless it has failed before.
