@@ -65,7 +65,7 @@ func entryHeading(entry *assemblyv1.EntryOperation) string {
 		unit = "request"
 	}
 
-	heading := fmt.Sprintf("%s %s: %d %s, %d failed", entry.GetServiceId(), entry.GetSpanName(), entry.GetRequests(), unit, entry.GetFailed())
+	heading := fmt.Sprintf("%s %s: %d %s, %d failed", label(entry.GetServiceId()), entry.GetSpanName(), entry.GetRequests(), unit, entry.GetFailed())
 	if entry.GetRejected() > 0 {
 		heading += fmt.Sprintf(", %d rejected", entry.GetRejected())
 	}
@@ -91,7 +91,7 @@ func chargeTable(entry *assemblyv1.EntryOperation) cli.Table {
 	t := cli.Table{header}
 	for _, c := range entry.GetCharges() {
 		cells := []string{
-			c.GetOwnerId(),
+			label(c.GetOwnerId()),
 			partCell(c),
 			timePerRequest(entry, c.GetSeconds()),
 			shareCell(entry, c),

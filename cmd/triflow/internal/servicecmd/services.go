@@ -75,7 +75,7 @@ func (c Services) Run(ctx context.Context, out io.Writer) error {
 	t := cli.Table{append(redHeader("SERVICE", "KIND"), "CURRENT STATE", "REASON")}
 	for _, s := range resp.Msg.GetServices() {
 		state := cmp.Or(byID[s.GetId()], unlisted)
-		cells := redCells(s.GetRed(), s.GetId(), incidentreport.EnumWord(s.GetKind()))
+		cells := redCells(s.GetRed(), label(s.GetId()), incidentreport.EnumWord(s.GetKind()))
 		t.Row(append(cells, incidentreport.EnumWord(state.GetState()), state.GetReason())...)
 	}
 	return c.Write(out, resp.Msg, t.Format(""))
@@ -90,7 +90,7 @@ func (c Services) describe(ctx context.Context, out io.Writer) error {
 	}
 
 	s := resp.Msg
-	t := cli.Table{redHeader("SERVICE"), redCells(s.GetService().GetRed(), s.GetService().GetId()), nil, redHeader("OPERATION")}
+	t := cli.Table{redHeader("SERVICE"), redCells(s.GetService().GetRed(), label(s.GetService().GetId())), nil, redHeader("OPERATION")}
 	for _, o := range s.GetOperations() {
 		t.Row(redCells(o.GetRed(), o.GetName())...)
 	}
@@ -137,11 +137,14 @@ func (c Graph) Run(ctx context.Context, out io.Writer) error {
 func formatEdges(edges []*assemblyv1.Edge) string {
 	t := cli.Table{append(redHeader("CLIENT", "SERVER"), "TRANSIT P90", "CONNECTION WAIT P90", "CONNECTION ERRORS")}
 	for _, e := range edges {
-		t.Row(append(redCells(e.GetRed(), e.GetClientId(), e.GetServerId()),
+		t.Row(append(redCells(e.GetRed(), label(e.GetClientId()), label(e.GetServerId())),
 			durationCell(e.GetTransit().GetP90()), durationCell(e.GetConnectionWait().GetP90()), fmt.Sprint(e.GetConnectionErrors()))...)
 	}
 	return t.Format("")
 }
+
+// label returns the name in a service ID with its namespace and environment, such as "api (shop, prod)".
+func label(id string) string { return entity.ParseService(id).Label() }
 
 func redHeader(first ...string) []string {
 	return append(first, "REQUESTS", "RATE", "ERRORS", "P50", "P90", "P99")
