@@ -410,6 +410,23 @@ func TestRedactionRemovesErrorsOfStoredAlerts(t *testing.T) {
 	require.NotContains(t, f.records()[0].String(), checkout.message)
 }
 
+func TestIncidentKeepsItsDiagnosisAfterItsTelemetryIsDeleted(t *testing.T) {
+	f := newFixture(t)
+	f.run(0, 2*minute, checkout)
+	require.NoError(t, f.db.Redact(tenantName))
+
+	explanations := f.stores.explanations
+
+	f.run(2*minute, 10*minute, checkout)
+	f.Invalidate(tenantName, evidence.Time(at(minute)))
+	f.drain()
+
+	i := f.incidents()[0]
+	require.False(t, report.IsOpen(i))
+	require.Equal(t, explanations, f.stores.explanations)
+	require.Contains(t, i.GetWarnings(), "Some evidence was removed when the traces or logs of the tenant were deleted.")
+}
+
 func TestServiceStatesFollowOpenIncidents(t *testing.T) {
 	f := newFixture(t)
 	f.run(0, 2*minute, checkout)

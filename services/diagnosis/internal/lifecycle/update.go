@@ -24,11 +24,17 @@ func (u Update) ID() string {
 func HasUserInput(record *diagnosisv1.IncidentRecord) bool {
 	i := record.GetIncident()
 
-	return i.GetAcknowledgement() != nil || len(i.GetNotes()) > 0 || IsPinned(record)
+	return i.GetAcknowledgement() != nil || len(i.GetNotes()) > 0 || isActedOn(record)
 }
 
-// IsPinned reports whether a user or a remediation has acted on the diagnosis of an incident.
+// IsPinned reports whether an incident keeps its diagnosis. That is so if it has been acted on, and after the deletion of
+// the telemetry, whose absence a new diagnosis would take for a gap in the instrumentation.
 func IsPinned(record *diagnosisv1.IncidentRecord) bool {
+	return isActedOn(record) || report.IsRedacted(record.GetIncident())
+}
+
+// isActedOn reports whether a user or a remediation has acted on the diagnosis of an incident.
+func isActedOn(record *diagnosisv1.IncidentRecord) bool {
 	isReviewed := record.GetIncident().GetFeedback() != nil || record.GetIncident().GetDisposition() != nil
 
 	return isReviewed || record.GetManualEnd() != 0 || len(record.GetRemediations()) > 0

@@ -11,6 +11,8 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
+const redactedWarning = "Some evidence was removed when the traces or logs of the tenant were deleted."
+
 // Summary sets the brief view of i, removes the details that a list omits, and returns i.
 func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	i.View = incidentview.Brief(incidentview.Of(i))
@@ -111,6 +113,8 @@ func Redact(i *diagnosisv1.Incident) {
 		c.NextSteps = slices.DeleteFunc(c.GetNextSteps(), func(step string) bool { return value != "" && strings.Contains(step, value) })
 		c.Evidence = nil
 
+		removeCheck(c)
+
 		if hasEdit {
 			removeSteps(c, knowledge.SignalsView)
 		}
@@ -141,7 +145,21 @@ func Redact(i *diagnosisv1.Incident) {
 	i.Timeline = slices.DeleteFunc(i.GetTimeline(), func(e *diagnosisv1.TimelineEvent) bool { return e.GetKind() == disposed })
 
 	i.RejectedCauses, i.Anomalies = nil, nil
-	Warn(i, "Some evidence was removed when the traces or logs of the tenant were deleted.")
+	Warn(i, redactedWarning)
+}
+
+// IsRedacted reports whether the telemetry of an incident has been deleted since its latest diagnosis.
+func IsRedacted(i *diagnosisv1.Incident) bool {
+	return slices.Contains(i.GetWarnings(), redactedWarning)
+}
+
+// removeCheck removes the step that would confirm a cause, because it refers to the telemetry.
+func removeCheck(c *diagnosisv1.Cause) {
+	check := c.GetMissingWitness()
+
+	c.MissingWitness = ""
+	c.Steps = slices.DeleteFunc(c.GetSteps(), func(s *diagnosisv1.NextStep) bool { return s.GetText() == check })
+	c.NextSteps = slices.DeleteFunc(c.GetNextSteps(), func(text string) bool { return text == check })
 }
 
 // removeSteps removes the next steps of a view from both lists of c.

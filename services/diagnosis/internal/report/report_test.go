@@ -134,6 +134,20 @@ func TestRedactRemovesTheStepsThatQuoteAnEdit(t *testing.T) {
 	require.Equal(t, []string{read}, FirstCause(i).GetNextSteps())
 }
 
+func TestRedactRemovesTheCheckThatNeedsTelemetry(t *testing.T) {
+	const check, restart = "No traced request shows the fault. Send traces.", "Restart cart."
+
+	i := &diagnosisv1.Incident{Causes: []*diagnosisv1.Cause{{
+		MissingWitness: check,
+		NextSteps:      []string{restart, check},
+		Steps:          []*diagnosisv1.NextStep{{Text: restart}, {Text: check}},
+	}}}
+	Redact(i)
+
+	require.NotContains(t, i.String(), "Send traces")
+	require.Equal(t, []string{restart}, FirstCause(i).GetNextSteps())
+}
+
 func TestTitleOfLostTelemetryHasWholeNames(t *testing.T) {
 	long := strings.Repeat("ledger-", 11)
 
