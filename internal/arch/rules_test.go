@@ -93,8 +93,8 @@ var serviceImports = map[string]map[string][]string{
 		"opinions":  {"store"},
 		"anomalies": nil,
 		"facts":     nil,
+		"store":     {"migrate"},
 		"migrate":   nil,
-		"store":     nil,
 	},
 	"remediation": {
 		"api":              {"planner", "store"},

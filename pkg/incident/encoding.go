@@ -1,9 +1,6 @@
 package incident
 
 import (
-	"bytes"
-	"encoding/gob"
-	"fmt"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/alert"
@@ -51,24 +48,7 @@ func (g Group) Compact() Group {
 }
 
 // Encode returns the form in which a group is stored.
-func (g Group) Encode() ([]byte, error) {
-	var b bytes.Buffer
-	if err := gob.NewEncoder(&b).Encode(g); err != nil {
-		return nil, fmt.Errorf("encode alerts: %w", err)
-	}
-
-	return b.Bytes(), nil
-}
+func (g Group) Encode() ([]byte, error) { return alert.EncodeList(g) }
 
 // DecodeGroup reverses Group.Encode. It returns nil for empty data.
-func DecodeGroup(data []byte) (g Group, err error) {
-	if len(data) == 0 {
-		return nil, nil
-	}
-
-	if err := gob.NewDecoder(bytes.NewReader(data)).Decode(&g); err != nil {
-		return nil, fmt.Errorf("decode alerts: %w", err)
-	}
-
-	return g, nil
-}
+func DecodeGroup(data []byte) (Group, error) { return alert.DecodeList(data) }

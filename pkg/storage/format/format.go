@@ -6,7 +6,7 @@ import "fmt"
 
 const (
 	// Current is the format that this version writes.
-	Current = 10
+	Current = 11
 	// Oldest is the first numbered format of a release. One earlier release wrote unmarked directories.
 	Oldest = 4
 )

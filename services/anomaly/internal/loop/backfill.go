@@ -125,7 +125,7 @@ func (l *tenantLoop) advanceBackfill(ctx context.Context, p progress) error {
 			return err
 		}
 
-		b.State.Outbox = append(b.State.Outbox, update{Time: end.Time, Data: data, EndsBackfill: true})
+		b.State.Outbox = append(b.State.Outbox, update{Time: end.Time, Encoded: data, EndsBackfill: true})
 		s.Backfill = nil
 		l.backfillReader = reader{}
 	}

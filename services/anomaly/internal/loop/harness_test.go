@@ -20,6 +20,7 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
+	"github.com/triflow/triflow/pkg/storage/format"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/summary"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -147,6 +148,7 @@ func (s *system) watermarks() watermark.Watermarks {
 func (s *system) tenant(name string) *client {
 	if s.tenants[name] == nil {
 		s.tenants[name] = &client{system: s, name: name, series: map[summary.Key]*summary.Series{}}
+		s.tenants[name].request.Format = format.Current
 	}
 
 	return s.tenants[name]

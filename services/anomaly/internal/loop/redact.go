@@ -25,7 +25,7 @@ func (l *tenantLoop) redact() error {
 	}
 
 	for i := range s.Outbox {
-		u, err := alert.DecodeUpdate(s.Outbox[i].Data)
+		u, err := alert.DecodeUpdate(s.Outbox[i].Encoded)
 		if err != nil {
 			return err
 		}
@@ -34,7 +34,7 @@ func (l *tenantLoop) redact() error {
 			a.Redact()
 		}
 
-		if s.Outbox[i].Data, err = u.Encode(); err != nil {
+		if s.Outbox[i].Encoded, err = u.Encode(); err != nil {
 			return err
 		}
 	}

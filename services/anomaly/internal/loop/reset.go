@@ -72,7 +72,7 @@ func (l *tenantLoop) resolveAlerts() error {
 
 func (s *state) addEmptyUpdate(next update) (err error) {
 	empty := &alert.Update{Time: next.Time, HasChanged: true}
-	if next.Data, err = empty.Encode(); err != nil {
+	if next.Encoded, err = empty.Encode(); err != nil {
 		return err
 	}
 

@@ -26,6 +26,9 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
+// minReaderFormat is the first format whose diagnosis service can decode the updates.
+const minReaderFormat = 11
+
 // Checkpoints stores the state of each tenant durably.
 type Checkpoints interface {
 	LoopCheckpoint(tenant string) ([]byte, error)
@@ -108,6 +111,10 @@ func (s *Server) ListLoops(_ context.Context, in *evidencev1.ListLoopsRequest) (
 
 // ReadAlerts implements AlertEvidenceService.
 func (s *Server) ReadAlerts(ctx context.Context, in *evidencev1.ReadAlertsRequest) (*evidencev1.ReadAlertsResponse, error) {
+	if in.GetFormat() < minReaderFormat {
+		return nil, status.Error(codes.FailedPrecondition, "upgrade the diagnosis service; alerts wait until then, because its version cannot read them")
+	}
+
 	name := tenant.FromContext(ctx)
 	l, p := s.loopOf(name), s.readProgress(in.GetInputEnded())[name]
 

@@ -1,17 +1,13 @@
 package loop
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/klauspost/compress/s2"
 
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/detect"
@@ -57,9 +53,10 @@ type state struct {
 
 // update has the fields of evidencev1.ReadAlertsResponse_Update.
 type update struct {
-	Time   int64
-	Data   []byte
-	IsLive bool
+	Time int64
+	// Encoded is the result of alert.Update.Encode. A checkpoint of format 10 has Data instead, which upgradeOutbox converts.
+	Encoded, Data []byte
+	IsLive        bool
 	// Delay is the delay at the wall-clock time Judged, which is 0 unless the update is live.
 	Delay, Judged int64
 
@@ -192,7 +189,7 @@ func (l *tenantLoop) read(ctx context.Context, in *evidencev1.ReadAlertsRequest,
 		}
 
 		out = append(out, &evidencev1.ReadAlertsResponse_Update{
-			Time: u.Time, Data: u.Data, Live: u.IsLive, Delay: u.Delay, BackfillSequence: u.BackfillSequence, EndsBackfill: u.EndsBackfill,
+			Time: u.Time, Data: u.Encoded, Live: u.IsLive, Delay: u.Delay, BackfillSequence: u.BackfillSequence, EndsBackfill: u.EndsBackfill,
 		})
 	}
 
@@ -303,7 +300,7 @@ func (l *tenantLoop) judge(ctx context.Context, w *detect.Window, p progress) er
 		return err
 	}
 
-	next := update{Time: u.Time, Data: data, IsLive: isLive}
+	next := update{Time: u.Time, Encoded: data, IsLive: isLive}
 	if isLive {
 		next.Judged = p.now
 	}
@@ -334,11 +331,10 @@ func (l *tenantLoop) load(after int64) error {
 	s := &state{Judged: alignUp(after)}
 
 	if len(stored) > 0 {
-		var decoded state
-		if err := gob.NewDecoder(s2.NewReader(bytes.NewReader(stored))).Decode(&decoded); err != nil {
+		if decoded, err := decodeCheckpoint(stored); err != nil {
 			l.deps.Log.Error("failed to restore the profiles; learning them again", "tenant", l.name, "error", err)
 		} else {
-			s = &decoded
+			s = decoded
 		}
 	}
 
@@ -356,13 +352,9 @@ func (l *tenantLoop) save() error {
 	stored := *l.state
 	stored.Marks = l.reader.marks(stored.Judged)
 
-	var b bytes.Buffer
-
-	compressor := s2.NewWriter(&b, s2.WriterConcurrency(1), s2.WriterBlockSize(64<<10))
-
-	err := errors.Join(gob.NewEncoder(compressor).Encode(&stored), compressor.Close())
+	data, err := encodeCheckpoint(&stored)
 	if err == nil {
-		err = l.deps.Checkpoints.SaveLoopCheckpoint(l.name, b.Bytes())
+		err = l.deps.Checkpoints.SaveLoopCheckpoint(l.name, data)
 	}
 	if err != nil {
 		return fmt.Errorf("store the checkpoint of detection: %w", err)

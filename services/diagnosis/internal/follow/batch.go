@@ -26,6 +26,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/grade"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+	"github.com/triflow/triflow/services/diagnosis/internal/migrate"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -134,7 +135,7 @@ func (b *batch) applyUpdate(ctx context.Context, next *evidencev1.ReadAlertsResp
 		return nil
 	}
 
-	u, err := alert.DecodeUpdate(next.GetData())
+	u, err := migrate.DecodeUpdate(next)
 	if err != nil { // the next update has the state of all alerts
 		b.deps.Log.Error("skipped an update of alerts", "tenant", b.tenant, "error", err)
 		return nil

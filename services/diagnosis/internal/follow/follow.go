@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/storage/format"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -200,7 +201,7 @@ func (f *Follower) follow(ctx context.Context, loop *evidencev1.LoopPosition) (h
 
 // read returns the updates of the context's tenant that follow a position.
 func (f *Follower) read(ctx context.Context, p store.Position) (*evidencev1.ReadAlertsResponse, error) {
-	req := &evidencev1.ReadAlertsRequest{After: p.Applied, AfterBackfill: p.Backfilled, InputEnded: f.deps.InputEnd != nil}
+	req := &evidencev1.ReadAlertsRequest{After: p.Applied, AfterBackfill: p.Backfilled, InputEnded: f.deps.InputEnd != nil, Format: format.Current}
 
 	for _, file := range f.deps.Files {
 		req.Knowledge = append(req.Knowledge, &evidencev1.ReadAlertsRequest_File{Name: file.Name, Text: file.Text})

@@ -1,7 +1,9 @@
 package follow
 
 import (
+	"bytes"
 	"context"
+	"encoding/gob"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -15,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/notification/dispatch"
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -388,6 +391,45 @@ func TestAlertThatLoopHasForgottenResolves(t *testing.T) {
 	f.run(0, 2*minute, checkout)
 	f.run(2*minute, 5*minute)
 	require.Equal(t, []string{"1m30s opened warning payment", "5m0s resolved warning payment"}, f.messages())
+}
+
+// Both the stored incident and the later updates have format 10, as when diagnosis is upgraded first.
+func TestOpenIncidentOfFormat10Continues(t *testing.T) {
+	steady := newFixture(t)
+	steady.run(0, 10*minute, checkout)
+
+	encodeGob := func(value any) []byte {
+		var b bytes.Buffer
+		require.NoError(t, gob.NewEncoder(&b).Encode(value))
+
+		return b.Bytes()
+	}
+
+	f := newFixture(t)
+	f.run(0, 2*minute, checkout)
+
+	record := f.records()[0]
+	alerts, err := incident.DecodeGroup(record.GetGroup().GetAlerts())
+	require.NoError(t, err)
+
+	record.Group.GobAlerts = encodeGob(alerts)
+	record.Group.Alerts = nil
+	require.NoError(t, f.db.Commit(tenantName, f.db.View(tenantName), []lifecycle.Update{{New: record}}))
+
+	f.restart()
+	f.loop.judge(t, 2*minute, 10*minute, checkout)
+
+	for _, sent := range f.loop.updates {
+		u, err := alert.DecodeUpdate(sent.GetData())
+		require.NoError(t, err)
+
+		sent.GobData = encodeGob(u)
+		sent.Data = nil
+	}
+
+	f.drain()
+	require.Equal(t, steady.messages(), f.messages())
+	require.Equal(t, steady.records()[0].GetGroup().GetAlerts(), f.records()[0].GetGroup().GetAlerts())
 }
 
 func TestReportedChangeRevisesCause(t *testing.T) {

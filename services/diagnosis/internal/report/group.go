@@ -337,4 +337,5 @@ func RedactGroup(stored *diagnosisv1.IncidentRecord_Group) {
 	}
 
 	stored.Alerts, _ = g.Encode()
+	stored.GobAlerts = nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/grade"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+	"github.com/triflow/triflow/services/diagnosis/internal/migrate"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -297,9 +298,14 @@ func (v View) conflicts(base View) bool {
 	return v.Edits != base.Edits || v.Redactions != base.Redactions
 }
 
-// Get returns an incident, or ErrNotFound.
+// Get returns an incident in the current format, or ErrNotFound.
 func (s *Store) Get(tenant, id string) (*diagnosisv1.IncidentRecord, error) {
-	return s.incidents.Get(tenant, id)
+	record, err := s.incidents.Get(tenant, id)
+
+	// An incident whose alerts are damaged remains readable. It continues like an incident of format 9, which has none.
+	_ = migrate.GobGroup(record.GetGroup())
+
+	return record, err
 }
 
 // Public returns an incident as in report.Public, with what earlier incidents show, or ErrNotFound.

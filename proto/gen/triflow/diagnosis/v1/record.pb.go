@@ -476,7 +476,9 @@ func (x *IncidentRecord_Resource) GetCriticality() string {
 type IncidentRecord_Group struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The result of incident.Group.Encode.
-	Alerts []byte `protobuf:"bytes,1,opt,name=alerts,proto3" json:"alerts,omitempty"`
+	Alerts []byte `protobuf:"bytes,8,opt,name=alerts,proto3" json:"alerts,omitempty"`
+	// Format 10 has the alerts here instead, encoded with encoding/gob.
+	GobAlerts []byte `protobuf:"bytes,1,opt,name=gob_alerts,json=gobAlerts,proto3" json:"gob_alerts,omitempty"`
 	// By alert ID, the reason for which an alert has joined.
 	Links map[uint64]string `protobuf:"bytes,2,rep,name=links,proto3" json:"links,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Whether any alert fires. A notice may outlast its incident.
@@ -529,6 +531,13 @@ func (x *IncidentRecord_Group) GetAlerts() []byte {
 	return nil
 }
 
+func (x *IncidentRecord_Group) GetGobAlerts() []byte {
+	if x != nil {
+		return x.GobAlerts
+	}
+	return nil
+}
+
 func (x *IncidentRecord_Group) GetLinks() map[uint64]string {
 	if x != nil {
 		return x.Links
@@ -575,7 +584,7 @@ var File_triflow_diagnosis_v1_record_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\x8c\x0f\n" +
+	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xab\x0f\n" +
 	"\x0eIncidentRecord\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
@@ -613,9 +622,11 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\aoutcome\x18\x02 \x01(\v2*.triflow.diagnosis.v1.ReportOutcomeRequestR\aoutcome\x1aJ\n" +
 	"\bResource\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12 \n" +
-	"\vcriticality\x18\x02 \x01(\tR\vcriticality\x1a\xcb\x02\n" +
+	"\vcriticality\x18\x02 \x01(\tR\vcriticality\x1a\xea\x02\n" +
 	"\x05Group\x12\x16\n" +
-	"\x06alerts\x18\x01 \x01(\fR\x06alerts\x12K\n" +
+	"\x06alerts\x18\b \x01(\fR\x06alerts\x12\x1d\n" +
+	"\n" +
+	"gob_alerts\x18\x01 \x01(\fR\tgobAlerts\x12K\n" +
 	"\x05links\x18\x02 \x03(\v25.triflow.diagnosis.v1.IncidentRecord.Group.LinksEntryR\x05links\x12\x16\n" +
 	"\x06firing\x18\x03 \x01(\bR\x06firing\x12\x1f\n" +
 	"\vupdate_time\x18\x04 \x01(\x03R\n" +

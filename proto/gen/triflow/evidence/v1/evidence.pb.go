@@ -2135,6 +2135,9 @@ type ReadAlertsRequest struct {
 	Links      []*ReadAlertsRequest_Link `protobuf:"bytes,4,rep,name=links,proto3" json:"links,omitempty"`
 	// The latest backfill_sequence that the reader has stored.
 	AfterBackfill uint64 `protobuf:"varint,5,opt,name=after_backfill,json=afterBackfill,proto3" json:"after_backfill,omitempty"`
+	// The format that the reader writes, as in pkg/storage/format. A reader of format 10 sends none. It gets the error
+	// FAILED_PRECONDITION, because it would acknowledge updates that it cannot decode.
+	Format        int32 `protobuf:"varint,6,opt,name=format,proto3" json:"format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2200,6 +2203,13 @@ func (x *ReadAlertsRequest) GetLinks() []*ReadAlertsRequest_Link {
 func (x *ReadAlertsRequest) GetAfterBackfill() uint64 {
 	if x != nil {
 		return x.AfterBackfill
+	}
+	return 0
+}
+
+func (x *ReadAlertsRequest) GetFormat() int32 {
+	if x != nil {
+		return x.Format
 	}
 	return 0
 }
@@ -2434,7 +2444,9 @@ type ReadAlertsResponse_Update struct {
 	// In Unix milliseconds.
 	Time int64 `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
 	// The result of alert.Update.Encode.
-	Data []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	Data []byte `protobuf:"bytes,7,opt,name=data,proto3" json:"data,omitempty"`
+	// A server of format 10 sends the update here instead, encoded with encoding/gob.
+	GobData []byte `protobuf:"bytes,2,opt,name=gob_data,json=gobData,proto3" json:"gob_data,omitempty"`
 	// Whether the telemetry of the window arrived as it was produced, or with a steady delay. It is false for a recording.
 	Live bool `protobuf:"varint,3,opt,name=live,proto3" json:"live,omitempty"`
 	// For a live update, the time by which it is late when the response is sent, in milliseconds.
@@ -2487,6 +2499,13 @@ func (x *ReadAlertsResponse_Update) GetTime() int64 {
 func (x *ReadAlertsResponse_Update) GetData() []byte {
 	if x != nil {
 		return x.Data
+	}
+	return nil
+}
+
+func (x *ReadAlertsResponse_Update) GetGobData() []byte {
+	if x != nil {
+		return x.GobData
 	}
 	return nil
 }
@@ -2684,27 +2703,29 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06judged\x18\x02 \x01(\x03R\x06judged\x12\x10\n" +
 	"\x03due\x18\x03 \x01(\bR\x03due\x12\x14\n" +
 	"\x05delay\x18\x04 \x01(\x03R\x05delay\x12\x16\n" +
-	"\x06stored\x18\x05 \x01(\x03R\x06stored\"\xef\x02\n" +
+	"\x06stored\x18\x05 \x01(\x03R\x06stored\"\x87\x03\n" +
 	"\x11ReadAlertsRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x03R\x05after\x12\x1f\n" +
 	"\vinput_ended\x18\x02 \x01(\bR\n" +
 	"inputEnded\x12I\n" +
 	"\tknowledge\x18\x03 \x03(\v2+.triflow.evidence.v1.ReadAlertsRequest.FileR\tknowledge\x12A\n" +
 	"\x05links\x18\x04 \x03(\v2+.triflow.evidence.v1.ReadAlertsRequest.LinkR\x05links\x12%\n" +
-	"\x0eafter_backfill\x18\x05 \x01(\x04R\rafterBackfill\x1a.\n" +
+	"\x0eafter_backfill\x18\x05 \x01(\x04R\rafterBackfill\x12\x16\n" +
+	"\x06format\x18\x06 \x01(\x05R\x06format\x1a.\n" +
 	"\x04File\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x1a>\n" +
 	"\x04Link\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\x05R\x04kind\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\tR\x02to\"\xcc\x02\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"\xe7\x02\n" +
 	"\x12ReadAlertsResponse\x12H\n" +
 	"\aupdates\x18\x01 \x03(\v2..triflow.evidence.v1.ReadAlertsResponse.UpdateR\aupdates\x12=\n" +
-	"\bposition\x18\x02 \x01(\v2!.triflow.evidence.v1.LoopPositionR\bposition\x1a\xac\x01\n" +
+	"\bposition\x18\x02 \x01(\v2!.triflow.evidence.v1.LoopPositionR\bposition\x1a\xc7\x01\n" +
 	"\x06Update\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\x12\x12\n" +
+	"\x04data\x18\a \x01(\fR\x04data\x12\x19\n" +
+	"\bgob_data\x18\x02 \x01(\fR\agobData\x12\x12\n" +
 	"\x04live\x18\x03 \x01(\bR\x04live\x12\x14\n" +
 	"\x05delay\x18\x04 \x01(\x03R\x05delay\x12+\n" +
 	"\x11backfill_sequence\x18\x05 \x01(\x04R\x10backfillSequence\x12#\n" +
