@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -150,11 +151,35 @@ func TestSecondOpinionOnFiles(t *testing.T) {
 
 			if name == "facts" {
 				require.Contains(t, sent, "quota is used up")
+			}
 
+			if name == "facts" || name == "incidents" {
 				_, stdout, _ = triflow(append(args, "--prompt")...)
 				require.Equal(t, sent, stdout)
 				require.Empty(t, prompts)
 			}
 		})
 	}
+}
+
+// Telemetry that follows a page must not change its prompt.
+func TestPromptOfPageHasNoLaterFacts(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+
+	recording := queryRecording(t)
+
+	code, prompt, stderr := triflow("diagnose", recording, "--prompt")
+	require.Zero(t, code, stderr)
+	require.Regexp(t, `\n1\. \* \[\+\d+ s\] `, prompt)
+
+	text, err := os.ReadFile(recording)
+	require.NoError(t, err)
+
+	// The last ten seconds of the fault have ten traces and five log records.
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+
+	code, shortened, stderr := triflow("diagnose", writeRecording(t, lines[:len(lines)-15]), "--prompt")
+	require.Zero(t, code, stderr)
+	require.Equal(t, prompt, shortened)
 }

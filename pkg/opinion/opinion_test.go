@@ -3,6 +3,7 @@ package opinion
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +68,56 @@ Notes of the team on similar incidents:
 	require.ErrorIs(t, err, ErrNoFacts)
 }
 
+func TestFactsHaveTheirOnsets(t *testing.T) {
+	d := differenceOf("Calls fail.", "web was deployed.", "Searches work.")
+	d.Facts[0].OnsetTime = timestamppb.New(time.Unix(615, 0))
+	d.Facts[1].OnsetTime = timestamppb.New(time.Unix(480, 0))
+
+	p, err := NewPrompt(&diagnosisv1.Incident{Difference: d})
+	require.NoError(t, err)
+	require.Contains(t, p.Text, "\n1. * [+15 s] Calls fail.\n2. [-120 s] web was deployed.\n3. Searches work.\n")
+}
+
+func TestPromptHasAllFactsAndDependenciesThatFit(t *testing.T) {
+	const facts, services = 50, 50
+
+	d := differenceOf(slices.Repeat([]string{"Calls fail."}, facts)...)
+	for n := range services {
+		d.Entities = append(d.Entities, &diagnosisv1.ComparedEntity{Name: fmt.Sprint("service-", n), Dependencies: []string{"web", "orders"}})
+	}
+
+	p, err := NewPrompt(&diagnosisv1.Incident{Difference: d})
+	require.NoError(t, err)
+	require.Equal(t, facts, strings.Count(p.Text, "Calls fail."))
+	require.Equal(t, services, strings.Count(p.Text, " uses web, orders\n"))
+	require.NotContains(t, p.Text, "omitted")
+
+	d.Entities = slices.Repeat(d.GetEntities(), 2)
+
+	p, err = NewPrompt(&diagnosisv1.Incident{Difference: d})
+	require.NoError(t, err)
+	require.Regexp(t, `\n\(\d+ more omitted\)\nEND DATA`, p.Text)
+}
+
+func TestFactsOfOneEntityDoNotDisplaceAnother(t *testing.T) {
+	d := differenceOf(append(slices.Repeat([]string{strings.Repeat("7 ", 450)}, 4), "The cache is full.")...)
+
+	for _, f := range d.GetFacts() {
+		f.Notable = true
+		f.EntityIds = []string{"web"}
+	}
+
+	d.Facts[4].EntityIds = []string{"redis@cache", "web"}
+
+	p, err := NewPrompt(&diagnosisv1.Incident{Difference: d})
+	require.NoError(t, err)
+	require.Contains(t, p.Text, "\n4. * The cache is full.\n(1 more omitted)\n")
+
+	answer, err := p.Parse("m", `{"facts":[4],"what_happened":"x","entity":"redis@cache"}`)
+	require.NoError(t, err)
+	require.Equal(t, d.GetFacts()[4:], answer.GetFacts())
+}
+
 func TestAnyPromptFitsAndIsMasked(t *testing.T) {
 	text := rapid.Custom(func(t *rapid.T) string {
 		return "password=hunter2 " + strings.Repeat(rapid.String().Draw(t, "text"), rapid.IntRange(0, 200).Draw(t, "repetitions"))
@@ -86,9 +137,9 @@ func TestAnyPromptFitsAndIsMasked(t *testing.T) {
 func TestFactsBeyondTheLimitCannotBeCited(t *testing.T) {
 	long := strings.Repeat("7 ", 450)
 
-	p, err := NewPrompt(&diagnosisv1.Incident{Difference: differenceOf(long, long, long, long, "omitted")})
+	p, err := NewPrompt(&diagnosisv1.Incident{Difference: differenceOf(long, long, long, long, "surplus")})
 	require.NoError(t, err)
-	require.NotContains(t, p.Text, "omitted")
+	require.NotContains(t, p.Text, "surplus")
 
 	_, err = p.Parse("m", `{"facts":[5],"what_happened":"x","entity":"web"}`)
 	require.ErrorIs(t, err, ErrUncited)

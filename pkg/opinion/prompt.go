@@ -5,6 +5,7 @@
 package opinion
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,10 +24,10 @@ import (
 const (
 	// MaxPromptTokens leaves 400 of 4,000 tokens for the schema and the chat template.
 	MaxPromptTokens = 3600
-	// maxSectionTokens limits each section other than the facts.
-	maxSectionTokens = 600
-	maxFacts         = 25
-	maxLineBytes     = 1000
+	// maxDependencyTokens limits the dependencies, and maxSectionTokens the cohort and the notes. The facts get the rest.
+	maxDependencyTokens = 1000
+	maxSectionTokens    = 400
+	maxLineBytes        = 1000
 )
 
 // ErrNoFacts is returned by NewPrompt.
@@ -34,7 +35,7 @@ var ErrNoFacts = errors.New("there are no facts to send")
 
 const instructions = `You help an on-call engineer to find the root cause of an incident in a distributed system.
 
-The data lists counted differences between the incident and the healthy time before it, roughly by importance. An asterisk marks those that a healthy system rarely has. Some are effects or noise.
+The data lists counted differences between the incident and the healthy time before it, roughly by importance. An asterisk marks those that a healthy system rarely has. Some are effects or noise. A time in brackets is the onset of a fact, counted from the start of the period.
 
 Name the one entity in which the fault lies and where the fix must be made: a service, database, broker, proxy, host or external system. A caller that only suffers from a faulty dependency is not the cause, and neither is a dependency that correctly rejects bad requests. Use the name from the data. You may name a dependency that only an error message mentions. Answer "unknown" if the facts support no entity.
 
@@ -58,37 +59,96 @@ type Prompt struct {
 	difference *diagnosisv1.Difference
 }
 
-// NewPrompt returns the prompt for the most important facts of i and its cohort, or ErrNoFacts. It omits Triflow's own
-// cause and the groups of the facts, which follow from that cause, so that the answer is independent.
+// NewPrompt returns the prompt for the facts of i, its cohort, its dependencies and its history, or ErrNoFacts. It omits
+// Triflow's own cause and the groups of the facts, which follow from that cause, so that the answer is independent.
+//
+// If the facts do not fit, the prompt omits the least important ones and says so.
 func NewPrompt(i *diagnosisv1.Incident) (*Prompt, error) {
 	d := i.GetDifference()
-	facts := d.GetFacts()[:min(len(d.GetFacts()), maxFacts)]
-
-	var lines []string
-
-	for n, f := range facts {
-		mark := ""
-		if f.GetNotable() {
-			mark = "* "
-		}
-
-		lines = append(lines, fmt.Sprintf("%d. %s%s\n", n+1, mark, quoteLine(f.GetText())))
-	}
 
 	start := instructions + "\nBEGIN DATA\nFacts of " + describePeriod(d) + ":\n"
-	end := section("Affected requests", cohort(i)) + section("Dependencies", dependencies(d)) +
-		section("Notes of the team on similar incidents", notes(i.GetHistory())) + "END DATA\n\n" + answerFormat
+	end := section("Affected requests", cohort(i), maxSectionTokens) +
+		section("Dependencies", dependencies(d), maxDependencyTokens) +
+		section("Notes of the team on similar incidents", notes(i.GetHistory()), maxSectionTokens) +
+		"END DATA\n\n" + answerFormat
 
-	for n := len(lines); n > 0; n-- {
+	lines := map[*diagnosisv1.Fact]string{}
+	for _, f := range d.GetFacts() {
+		lines[f] = describeFact(f, d.GetPeriod())
+	}
+
+	for kept := byPriority(d.GetFacts()); len(kept) > 0; kept = kept[:len(kept)-1] {
+		p := &Prompt{difference: d}
+		list := ""
+
+		for _, f := range d.GetFacts() {
+			if slices.Contains(kept, f) {
+				p.facts = append(p.facts, f)
+				list += fmt.Sprintf("%d. %s\n", len(p.facts), lines[f])
+			}
+		}
+
+		list += omission(len(d.GetFacts()) - len(kept) + int(d.GetOmittedFacts()))
+
 		// A credential may span two lines.
-		text := redact.Message(start + strings.Join(lines[:n], "") + end)
-
-		if EstimateTokens(text) <= MaxPromptTokens {
-			return &Prompt{Text: text, facts: facts[:n], difference: d}, nil
+		if p.Text = redact.Message(start + list + end); EstimateTokens(p.Text) <= MaxPromptTokens {
+			return p, nil
 		}
 	}
 
 	return nil, ErrNoFacts
+}
+
+// AtPage returns the input of NewPrompt for a page of an incident that is not live, as it was known at the time of the page.
+// It has no history, because a replay has no notes of users.
+func AtPage(page *diagnosisv1.IncidentMessage) *diagnosisv1.Incident {
+	return &diagnosisv1.Incident{Difference: page.GetDifference(), View: &diagnosisv1.IncidentView{Cohort: page.GetCohort()}}
+}
+
+// byPriority returns the first notable fact of each entity, followed by the other facts. The many effects in one service
+// must not displace the only fact about another.
+func byPriority(facts []*diagnosisv1.Fact) []*diagnosisv1.Fact {
+	var first, others []*diagnosisv1.Fact
+
+	hasFact := map[string]bool{}
+
+	for _, f := range facts {
+		subject := cmp.Or(f.GetEntityIds()...)
+
+		if f.GetNotable() && !hasFact[subject] {
+			hasFact[subject] = true
+
+			first = append(first, f)
+		} else {
+			others = append(others, f)
+		}
+	}
+
+	return append(first, others...)
+}
+
+// describeFact returns a line such as "* [+15 s] 9 of 9 calls fail.", with the onset relative to the start of a period.
+func describeFact(f *diagnosisv1.Fact, period *diagnosisv1.Period) string {
+	line := quoteLine(f.GetText())
+
+	if f.GetOnsetTime() != nil {
+		onset := f.GetOnsetTime().AsTime().Sub(period.GetStartTime().AsTime())
+		line = fmt.Sprintf("[%+d s] %s", onset/time.Second, line)
+	}
+	if f.GetNotable() {
+		line = "* " + line
+	}
+
+	return line
+}
+
+// omission returns the line that ends a list from which some lines are missing, or "".
+func omission(count int) string {
+	if count == 0 {
+		return ""
+	}
+
+	return fmt.Sprintf("(%d more omitted)\n", count)
 }
 
 // Period returns the period of the facts.
@@ -150,21 +210,23 @@ func notes(history *diagnosisv1.History) (lines []string) {
 	return lines
 }
 
-// section returns a heading with the lines that fit into maxSectionTokens, or "" if there are none.
-func section(heading string, lines []string) string {
-	var list string
-
-	for _, line := range lines {
-		if longer := list + "- " + quoteLine(line) + "\n"; EstimateTokens(longer) <= maxSectionTokens {
-			list = longer
-		}
-	}
-
-	if list == "" {
+// section returns a heading with the lines that fit into maxTokens, or "" if there are none.
+func section(heading string, lines []string, maxTokens int) string {
+	if len(lines) == 0 {
 		return ""
 	}
 
-	return heading + ":\n" + list
+	list, omitted := "", 0
+
+	for _, line := range lines {
+		if longer := list + "- " + quoteLine(line) + "\n"; EstimateTokens(longer) <= maxTokens {
+			list = longer
+		} else {
+			omitted++
+		}
+	}
+
+	return heading + ":\n" + list + omission(omitted)
 }
 
 // quoteLine masks and limits a text. The result has no line break, so it cannot end the data. It has no "<|" either,

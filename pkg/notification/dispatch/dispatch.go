@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/incidentview"
 	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/pkg/rules"
@@ -242,6 +243,7 @@ func newMessage(i *diagnosisv1.Incident, kind diagnosisv1.IncidentMessageKind, n
 	// The facts of the incident will grow, and the evaluation of a replay needs those of the page.
 	if e.Type == event.Opened && m.GetSeverity() > info && !i.GetLive() {
 		m.Difference = i.GetDifference()
+		m.Cohort = incidentview.Of(i).GetCohort()
 	}
 
 	return m

@@ -16,7 +16,7 @@ import (
 func (c *Diagnose) describeIncidents(all []*diagnosisv1.Incident, contents string, caveats offline.Caveats) (incidentcmd.Result, error) {
 	incidents := c.matching(all)
 	replay := incidentcmd.NewReplay(incidents)
-	result := incidentcmd.Result{Message: &diagnosisv1.ListIncidentsResponse{Incidents: incidents}, Subjects: replay.Paged}
+	result := incidentcmd.Result{Message: &diagnosisv1.ListIncidentsResponse{Incidents: incidents}, Subjects: replay.Paged, IsReplay: true}
 
 	if c.Show == nil {
 		result.Text = cli.Join("\n", contents, c.formatList(replay, caveats), caveats.Text(), c.FormatGaps(caveats.Gaps)+c.hint(len(incidents)))

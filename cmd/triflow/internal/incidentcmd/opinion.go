@@ -33,6 +33,51 @@ type Result struct {
 	Text    string
 	// Subjects has the incidents to ask about. They are parts of Message, unless that is a DiffResponse.
 	Subjects []*diagnosisv1.Incident
+	// IsReplay asks about each page of the subjects, with the facts of its time, instead of their final facts.
+	IsReplay bool
+}
+
+// question is the subject of one request to the model.
+type question struct {
+	incident *diagnosisv1.Incident
+	// page is nil for a question about the final facts of the incident.
+	page *diagnosisv1.IncidentMessage
+}
+
+// questions returns one question for each page that has its own facts, and one for each subject without such a page.
+func (r Result) questions() (all []question) {
+	for _, i := range r.Subjects {
+		earlier := len(all)
+
+		for _, m := range incidentreport.Messages(i) {
+			if r.IsReplay && m.IsPage && m.GetDifference() != nil {
+				all = append(all, question{incident: i, page: m.IncidentMessage})
+			}
+		}
+
+		if len(all) == earlier {
+			all = append(all, question{incident: i})
+		}
+	}
+
+	return all
+}
+
+func (q question) prompt() (*opinion.Prompt, error) {
+	if q.page == nil {
+		return opinion.NewPrompt(q.incident)
+	}
+
+	return opinion.NewPrompt(opinion.AtPage(q.page))
+}
+
+// label returns the ID of the incident with the time of the page. It is empty for a time range.
+func (q question) label() string {
+	if q.page == nil {
+		return q.incident.GetId()
+	}
+
+	return q.incident.GetId() + ", paged " + incidentreport.FormatTime(q.page.GetTime())
 }
 
 // Printer prints results with the second opinions of a model that the command itself asks.
@@ -54,12 +99,13 @@ func (p Printer) NeedsFacts() bool { return p.OnlyPrompts || p.Model.IsSet() }
 func (p Printer) Print(ctx context.Context, out io.Writer, r Result) error {
 	switch {
 	case p.OnlyPrompts:
-		return printPrompts(out, r.Subjects)
+		return printPrompts(out, r.questions())
 	case !p.Model.IsSet():
 		return p.Write(out, r.Message, r.Text)
 	case p.JSON():
-		for _, i := range r.Subjects {
-			opinion.Attach(i, p.ask(ctx, i))
+		for _, q := range r.questions() {
+			i := q.incident
+			opinion.Attach(i, p.ask(ctx, q))
 
 			if diff, ok := r.Message.(*diagnosisv1.DiffResponse); ok {
 				diff.SecondOpinion = i.GetSecondOpinion()
@@ -73,10 +119,11 @@ func (p Printer) Print(ctx context.Context, out io.Writer, r Result) error {
 		return err
 	}
 
-	for _, i := range r.Subjects {
-		opinion.Attach(i, p.ask(ctx, i))
+	for _, q := range r.questions() {
+		i := q.incident
+		opinion.Attach(i, p.ask(ctx, q))
 
-		heading := cli.Join(" on ", "Second opinion", cli.Join(": ", i.GetId(), i.GetTitle()))
+		heading := cli.Join(" on ", "Second opinion", cli.Join(": ", q.label(), i.GetTitle()))
 		if _, err := fmt.Fprint(out, "\n", cli.Section(heading, secondOpinion(i.GetSecondOpinion()))); err != nil || ctx.Err() != nil {
 			return cmp.Or(err, ctx.Err())
 		}
@@ -85,10 +132,10 @@ func (p Printer) Print(ctx context.Context, out io.Writer, r Result) error {
 	return nil
 }
 
-func (p Printer) ask(ctx context.Context, i *diagnosisv1.Incident) *diagnosisv1.SecondOpinion {
+func (p Printer) ask(ctx context.Context, q question) *diagnosisv1.SecondOpinion {
 	o := &diagnosisv1.SecondOpinion{Model: p.Model.Name}
 
-	prompt, err := opinion.NewPrompt(i)
+	prompt, err := q.prompt()
 	if err := cmp.Or(p.checkTenant(ctx), err); err != nil {
 		o.Error = opinion.Sentence(err)
 		return o
@@ -121,19 +168,19 @@ func (p Printer) checkTenant(ctx context.Context) error {
 	return p.Model.CheckTenant(cmp.Or(caller.Msg.GetTenant(), tenant.Default))
 }
 
-// printPrompts precedes each prompt by its incident if there are several.
-func printPrompts(out io.Writer, subjects []*diagnosisv1.Incident) error {
+// printPrompts precedes each prompt by its label if there are several.
+func printPrompts(out io.Writer, questions []question) error {
 	var texts []string
 
-	for _, i := range subjects {
-		prompt, err := opinion.NewPrompt(i)
+	for _, q := range questions {
+		prompt, err := q.prompt()
 		if err != nil {
 			continue
 		}
 
 		heading := ""
-		if len(subjects) > 1 {
-			heading = "==> " + i.GetId() + " <==\n"
+		if len(questions) > 1 {
+			heading = "==> " + q.label() + " <==\n"
 		}
 
 		texts = append(texts, heading+prompt.Text)

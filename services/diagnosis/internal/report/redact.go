@@ -62,6 +62,7 @@ func removeMessageDetails(i *diagnosisv1.Incident) {
 	for _, m := range i.GetMessages() {
 		m.Text = ""
 		m.Difference = nil
+		m.Cohort = ""
 	}
 }
 

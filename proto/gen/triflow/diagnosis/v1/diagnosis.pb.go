@@ -2139,7 +2139,9 @@ type IncidentMessage struct {
 	// Set if Triflow was at least a minute behind its telemetry: the time by which the message is late.
 	Delay *durationpb.Duration `protobuf:"bytes,16,opt,name=delay,proto3" json:"delay,omitempty"`
 	// For a live incident, the wall-clock time at which the message was stored for delivery.
-	CreateTime    *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	CreateTime *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	// For a page with difference, the requests that were known to be affected, as in IncidentView. Lists omit it.
+	Cohort        string `protobuf:"bytes,18,opt,name=cohort,proto3" json:"cohort,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2291,6 +2293,13 @@ func (x *IncidentMessage) GetCreateTime() *timestamppb.Timestamp {
 		return x.CreateTime
 	}
 	return nil
+}
+
+func (x *IncidentMessage) GetCohort() string {
+	if x != nil {
+		return x.Cohort
+	}
+	return ""
 }
 
 // Disposition is the decision of a user that an incident needs no attention.
@@ -8279,7 +8288,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12G\n" +
 	"\x0fseverity_before\x18\x04 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\x0eseverityBefore\x12E\n" +
 	"\x0eseverity_after\x18\x05 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\rseverityAfter\x12 \n" +
-	"\vdescription\x18\x06 \x01(\tR\vdescription\"\xec\x05\n" +
+	"\vdescription\x18\x06 \x01(\tR\vdescription\"\x84\x06\n" +
 	"\x0fIncidentMessage\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12=\n" +
 	"\x04kind\x18\x02 \x01(\x0e2).triflow.diagnosis.v1.IncidentMessageKindR\x04kind\x12:\n" +
@@ -8304,7 +8313,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"difference\x12/\n" +
 	"\x05delay\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12;\n" +
 	"\vcreate_time\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"createTime\"\xa5\x01\n" +
+	"createTime\x12\x16\n" +
+	"\x06cohort\x18\x12 \x01(\tR\x06cohort\"\xa5\x01\n" +
 	"\vDisposition\x129\n" +
 	"\x04kind\x18\x01 \x01(\x0e2%.triflow.diagnosis.v1.DispositionKindR\x04kind\x12!\n" +
 	"\fduplicate_of\x18\x02 \x01(\tR\vduplicateOf\x128\n" +
