@@ -62,6 +62,9 @@ func TestSamplingGuidePoliciesAreValid(t *testing.T) {
 		require.Empty(t, policy.Validate(set), m[1])
 	}
 
+	text, err = os.ReadFile("../../../../docs/reference/sampling-policies.md")
+	require.NoError(t, err)
+
 	rules := regexp.MustCompile("(?m)^\\| `([a-z_]+: \\{.*\\})` \\|").FindAllStringSubmatch(string(text), -1)
 	require.Len(t, rules, 11)
 
