@@ -1,7 +1,9 @@
 package follow
 
 import (
+	"bytes"
 	"context"
+	"encoding/gob"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/notification/dispatch"
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -249,6 +252,45 @@ func TestAlertThatLoopHasForgottenResolves(t *testing.T) {
 	require.Equal(t, []string{"1m30s opened warning payment", "5m0s resolved warning payment"}, f.messages())
 }
 
+// Both the stored incident and the later updates have format 10, as when diagnosis is upgraded first.
+func TestOpenIncidentOfFormat10Continues(t *testing.T) {
+	steady := newFixture(t)
+	steady.run(0, 10*minute, checkout)
+
+	encodeGob := func(value any) []byte {
+		var b bytes.Buffer
+		require.NoError(t, gob.NewEncoder(&b).Encode(value))
+
+		return b.Bytes()
+	}
+
+	f := newFixture(t)
+	f.run(0, 2*minute, checkout)
+
+	record := f.records()[0]
+	alerts, err := incident.DecodeGroup(record.GetGroup().GetAlerts())
+	require.NoError(t, err)
+
+	record.Group.GobAlerts = encodeGob(alerts)
+	record.Group.Alerts = nil
+	require.NoError(t, f.db.Commit(tenantName, f.db.View(tenantName), []lifecycle.Update{{New: record}}))
+
+	f.restart()
+	f.loop.judge(t, 2*minute, 10*minute, checkout)
+
+	for _, sent := range f.loop.updates {
+		u, err := alert.DecodeUpdate(sent.GetData())
+		require.NoError(t, err)
+
+		sent.GobData = encodeGob(u)
+		sent.Data = nil
+	}
+
+	f.drain()
+	require.Equal(t, steady.messages(), f.messages())
+	require.Equal(t, steady.records()[0].GetGroup().GetAlerts(), f.records()[0].GetGroup().GetAlerts())
+}
+
 func TestRedactionRemovesErrorsOfStoredAlerts(t *testing.T) {
 	f := newFixture(t)
 	f.run(0, 10*minute, checkout)
@@ -256,6 +298,23 @@ func TestRedactionRemovesErrorsOfStoredAlerts(t *testing.T) {
 
 	require.NoError(t, f.db.Redact(tenantName))
 	require.NotContains(t, f.records()[0].String(), checkout.message)
+}
+
+func TestIncidentKeepsItsDiagnosisAfterItsTelemetryIsDeleted(t *testing.T) {
+	f := newFixture(t)
+	f.run(0, 2*minute, checkout)
+	require.NoError(t, f.db.Redact(tenantName))
+
+	explanations := f.stores.explanations
+
+	f.run(2*minute, 10*minute, checkout)
+	f.Invalidate(tenantName, evidence.Time(at(minute)))
+	f.drain()
+
+	i := f.incidents()[0]
+	require.False(t, report.IsOpen(i))
+	require.Equal(t, explanations, f.stores.explanations)
+	require.Contains(t, i.GetWarnings(), "Some evidence was removed when the traces or logs of the tenant were deleted.")
 }
 
 func TestServiceStatesFollowOpenIncidents(t *testing.T) {
