@@ -27,7 +27,8 @@ type Merger struct {
 	ranges  Ranges
 	settled int64
 	// services, if not nil, has the only senders whose rows are summed.
-	services map[string]bool
+	services        map[string]bool
+	includesCharges bool
 
 	// indexes has the index of each encoded key in rows and sums.
 	indexes    map[string]int32
@@ -74,10 +75,13 @@ type example struct {
 }
 
 // NewMerger returns a Merger for the windows in ranges. It omits unfinished traces after the time settled,
-// because their other spans may still arrive. It also omits the measures Charged and Delivery, which only a Decoder reads.
+// because their other spans may still arrive. It also omits the measures Charged and Delivery.
 func NewMerger(ranges Ranges, settled int64) *Merger {
 	return &Merger{ranges: ranges, settled: settled, indexes: map[string]int32{}, dictionaries: map[dictionaryID][]definition{}}
 }
+
+// IncludeCharges adds the measure Charged to the result. It must be called before Add.
+func (m *Merger) IncludeCharges() { m.includesCharges = true }
 
 // Add adds a block of a writer, without retaining it. Blocks must be ordered by partition and then by window.
 func (m *Merger) Add(writer uint64, b Block) {
@@ -191,12 +195,12 @@ func (m *Merger) indexOf(encoded []byte) int32 {
 	return index
 }
 
-// omits reports whether a key is of another sender, or has a measure that only a Decoder reads.
+// omits reports whether a key is of another sender, or has a measure that was not asked for.
 func (m *Merger) omits(encoded []byte) bool {
 	measure, service := peekKey(encoded)
 	isOtherSender := m.services != nil && !m.services[string(service)]
 
-	return measure == Charged || measure == Delivery || isOtherSender
+	return measure == Charged && !m.includesCharges || measure == Delivery || isOtherSender
 }
 
 func (m *Merger) endWindow() {

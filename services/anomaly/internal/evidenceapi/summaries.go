@@ -65,7 +65,12 @@ type rowMerger interface {
 func newMerger(in *evidencev1.ReadSummaryRequest, ranges summary.Ranges) (rowMerger, error) {
 	switch step := in.GetStep(); {
 	case step == 0:
-		return summary.NewMerger(ranges, in.GetSettled()), nil
+		merger := summary.NewMerger(ranges, in.GetSettled())
+		if in.GetWithCharges() {
+			merger.IncludeCharges()
+		}
+
+		return merger, nil
 	case step < 0 || step > maxSummaryTime.Milliseconds() || len(ranges) != 1:
 		return nil, rpc.InvalidArgument("step", fmt.Sprintf("must be between 0 and %v, and requires one range", maxSummaryTime))
 	}

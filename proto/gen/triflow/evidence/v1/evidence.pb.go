@@ -503,7 +503,9 @@ type ReadSummaryRequest struct {
 	// window are the end of the step. Such rows have no examples and no original messages.
 	Step int64 `protobuf:"varint,3,opt,name=step,proto3" json:"step,omitempty"`
 	// With a step, the IDs of the senders to read.
-	Services      []string `protobuf:"bytes,4,rep,name=services,proto3" json:"services,omitempty"`
+	Services []string `protobuf:"bytes,4,rep,name=services,proto3" json:"services,omitempty"`
+	// Without a step, whether to add the rows that charge each entry to an owner.
+	WithCharges   bool `protobuf:"varint,5,opt,name=with_charges,json=withCharges,proto3" json:"with_charges,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -564,6 +566,13 @@ func (x *ReadSummaryRequest) GetServices() []string {
 		return x.Services
 	}
 	return nil
+}
+
+func (x *ReadSummaryRequest) GetWithCharges() bool {
+	if x != nil {
+		return x.WithCharges
+	}
+	return false
 }
 
 // ReadSummaryResponse contains the rows.
@@ -2562,12 +2571,13 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06counts\x18\r \x03(\x01R\x06counts\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x03\x10\aJ\x04\b\x0e\x10\x12\"\x92\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x03\x10\aJ\x04\b\x0e\x10\x12\"\xb5\x01\n" +
 	"\x12ReadSummaryRequest\x122\n" +
 	"\x06ranges\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.RangeR\x06ranges\x12\x18\n" +
 	"\asettled\x18\x02 \x01(\x03R\asettled\x12\x12\n" +
 	"\x04step\x18\x03 \x01(\x03R\x04step\x12\x1a\n" +
-	"\bservices\x18\x04 \x03(\tR\bservices\"I\n" +
+	"\bservices\x18\x04 \x03(\tR\bservices\x12!\n" +
+	"\fwith_charges\x18\x05 \x01(\bR\vwithCharges\"I\n" +
 	"\x13ReadSummaryResponse\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\fR\x04rows\x12\x1e\n" +
 	"\n" +
