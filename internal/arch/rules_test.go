@@ -130,6 +130,13 @@ var serviceImports = map[string]map[string][]string{
 	},
 }
 
+// forbiddenImports lists, per directory, the packages that nothing in it may import, not even a test. The ranking and the
+// comparison read only counted facts, so they cannot know the alerts.
+var forbiddenImports = map[string][]string{
+	"pkg/cause": {"pkg/alert", "pkg/detect", "pkg/incident"},
+	"pkg/diff":  {"pkg/alert", "pkg/detect", "pkg/incident"},
+}
+
 // algorithmDirs lists the directories of pkg that contain only algorithm packages.
 var algorithmDirs = []string{"pkg/trace", "pkg/summary", "pkg/identity", "pkg/diff", "pkg/detect", "pkg/alert", "pkg/cause", "pkg/incident", "pkg/notification", "pkg/stats", "pkg/sampling", "pkg/delivery/balance", "pkg/entity", "pkg/rules", "pkg/instrumentation", "pkg/eventtime", "internal/fairshare", "internal/seqmap", "pkg/spanseries"}
 
@@ -180,6 +187,12 @@ func (f file) violations() []violation {
 func (f file) mayImport(to string) bool {
 	top, _, _ := strings.Cut(f.pkg, "/")
 	service, from := splitService(f.pkg)
+
+	for dir, forbidden := range forbiddenImports {
+		if within(f.pkg, dir) && within(to, forbidden...) {
+			return false
+		}
+	}
 
 	if !within(to, path.Join(top, service)) {
 		isTest := f.test || strings.HasSuffix(f.pkg, "test") // includes test helper packages

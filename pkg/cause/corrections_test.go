@@ -11,7 +11,7 @@ import (
 )
 
 func TestLatestCorrectionOfAFactApplies(t *testing.T) {
-	in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Key = "a" }))
+	in := shop(newFact(fact.Charges, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Key = "a" }))
 
 	correction := func(id string, keys ...string) Example {
 		return Example{Entity: id, Kind: knowledge.Unknown, Keys: keys, IncidentID: "i1"}
@@ -40,7 +40,7 @@ func TestCorrectionNeedsANotableFactOfSimilarSize(t *testing.T) {
 		slow.Size = test.addedSeconds
 		slow.IsMinor = test.isMinor
 
-		in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", 100), slow)
+		in := shop(newFact(fact.Charges, fact.OwnErrors, "orders", 100), slow)
 		assert.Equal(t, test.applies, firstOf(t, in, Model{Examples: []Example{correction}}).Entity == "cache", name)
 	}
 }
@@ -49,7 +49,7 @@ func TestCorrectionDoesNotApplyIfItsCauseHasNewFailedCalls(t *testing.T) {
 	withKey := func(key string) func(*fact.Fact) { return func(f *fact.Fact) { f.Key = key } }
 
 	in := shop(
-		newFact(fact.Ledger, fact.OwnErrors, "web", 10, withKey("breaker is open")),
+		newFact(fact.Charges, fact.OwnErrors, "web", 10, withKey("breaker is open")),
 		newFact(fact.Spans, fact.CallErrors, "db", 100, from("orders"), withKey("refused")),
 	)
 
@@ -65,7 +65,7 @@ func TestEarlierIncidentsDecideOnlyATie(t *testing.T) {
 	m := Model{Examples: slices.Repeat([]Example{{Entity: "orders", Kind: "errors"}}, 50)}
 
 	for harm, want := range map[float64]string{48: "orders", 20: "search"} {
-		in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", harm), newFact(fact.Ledger, fact.OwnErrors, "search", 100-harm))
+		in := shop(newFact(fact.Charges, fact.OwnErrors, "orders", harm), newFact(fact.Charges, fact.OwnErrors, "search", 100-harm))
 		assert.Equal(t, want, firstOf(t, in, m).Entity)
 	}
 }

@@ -105,7 +105,7 @@ func isLogOfStore(fs *facts, f *fact.Fact) bool {
 }
 
 func isMetricOfStore(fs *facts, f *fact.Fact) bool {
-	return f.Source == fact.Metrics && f.Series != nil && isStore(fs.Entities[f.Entity])
+	return f.Source == fact.Metrics && f.Series != nil && f.Caller == "" && isStore(fs.Entities[f.Entity])
 }
 
 // mentioned scores an entity whose address is in an error.
@@ -170,7 +170,7 @@ func down(fs *facts, s scores) {
 
 // hangsInStore reports whether the requests of a service may only seem to have stopped, because all of them wait for a store.
 func (fs *facts) hangsInStore(silence *fact.Fact) bool {
-	return silence.IsAlert() && slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
+	return silence.Harm > 0 && slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
 		return f.IsClear() && fs.isBlocked(f) && fs.mayWaitFor(silence, f.Entity)
 	})
 }

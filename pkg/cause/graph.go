@@ -108,7 +108,7 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 				causes[id] = max(causes[id], fs.mentionEdge(id)*f.Strength)
 			}
 
-			// The ledger does not know the replicas, so the spans of the same calls decide.
+			// The charges do not know the replicas, so the spans of the same calls decide.
 			if f.Confined != "" && f.Confined == f.Caller && f.Caller == harm.Caller && isHarmed && !f.BlamesOther() {
 				causes[f.Caller] = strongEdge
 			}

@@ -102,17 +102,17 @@ func newFacts(in Input, m Model) *facts {
 		}
 	}
 
-	// The alerts and the spans count the same requests, so each has one vote.
-	totals := map[bool]float64{false: spanNoise}
+	// The spans count the same requests as the other facts, so each side has one vote.
+	totals := map[bool]float64{true: spanNoise}
 	for _, f := range in.Facts {
-		totals[f.IsAlert()] += f.Harm * f.Strength
+		totals[f.Source == fact.Spans] += f.Harm * f.Strength
 	}
 
 	var votes float64
 
 	for _, f := range in.Facts {
 		if f.Harm*f.Strength > 0 {
-			fs.shares[f] = f.Harm * f.Strength / totals[f.IsAlert()]
+			fs.shares[f] = f.Harm * f.Strength / totals[f.Source == fact.Spans]
 			votes += fs.shares[f]
 		}
 	}

@@ -116,8 +116,8 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 			kind = fact.Unfinished
 		}
 
-		// Every fault has error logs, so only their texts tell its type.
-		if f.Source != fact.Logs || f.Entity != c.Entity {
+		// Every fault has error logs, so only their texts tell its type, unless they are all of its harm.
+		if f.Source != fact.Logs || f.Entity != c.Entity || f.Harm > 0 {
 			present.add(kind, f)
 		}
 

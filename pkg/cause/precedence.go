@@ -20,7 +20,7 @@ const (
 	falseDiscoveryRate = 0.01
 )
 
-// precedences returns an edge, with its fact, to each entity whose alerting series predicts the series of another entity, while none
+// precedences returns an edge, with its fact, to each entity whose harmed series predicts the series of another entity, while none
 // predicts it (Granger 1969). Its harm must also begin first, because two series that rise in the same step predict each other by
 // chance. Spans need no such test, because they show who waits for whom.
 func (fs *facts) precedences() map[edge]*fact.Fact {
@@ -30,7 +30,7 @@ func (fs *facts) precedences() map[edge]*fact.Fact {
 		isTested := slices.ContainsFunc(tested, func(other *fact.Fact) bool { return other.Entity == f.Entity })
 		hasPoints := f.Series != nil && len(f.Series.Times) >= minTestedPoints
 
-		if f.Source == fact.Detector && hasPoints && !isTested && len(tested) < maxTestedSeries {
+		if f.Harm > 0 && hasPoints && !isTested && len(tested) < maxTestedSeries {
 			tested = append(tested, f)
 		}
 	}
@@ -52,7 +52,7 @@ func (fs *facts) precedences() map[edge]*fact.Fact {
 		text := fmt.Sprintf("A Granger test finds the deviation of %s ahead of the deviation of %s (q = %.1g).",
 			entity.ServiceName(first), entity.ServiceName(second), l.Q)
 
-		found[edge{second, first}] = &fact.Fact{Source: fact.Detector, Symptom: "precedence", Entity: first, Strength: 1, Text: text}
+		found[edge{second, first}] = &fact.Fact{Source: fact.Metrics, Symptom: "precedence", Entity: first, Strength: 1, Text: text}
 	}
 
 	return found

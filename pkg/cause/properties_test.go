@@ -13,7 +13,7 @@ import (
 
 func drawFacts(t *rapid.T) (facts []*fact.Fact) {
 	ids := rapid.SampledFrom([]string{"web", "orders", "search", "db", "cache", "absent"})
-	sources := rapid.SampledFrom([]fact.Source{fact.Ledger, fact.Detector, fact.Spans, fact.Logs, fact.Metrics, fact.State, fact.Change})
+	sources := rapid.SampledFrom([]fact.Source{fact.Charges, fact.History, fact.Spans, fact.Logs, fact.Metrics, fact.State, fact.Change})
 	kinds := rapid.SampledFrom([]fact.Symptom{
 		fact.OwnErrors, fact.Latency, fact.CallLatency, fact.Unanswered, fact.Silence, fact.TrafficDown, fact.TrafficUp,
 		fact.CPU, fact.Unfinished, fact.Working, fact.NewVersion, fact.NewAddress, fact.Restart,

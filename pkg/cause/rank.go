@@ -48,8 +48,6 @@ type Model struct {
 	// Examples is sorted by descending time.
 	Examples []Example
 	Outcomes []Outcome
-	// Disabled is the name of a feature that is left out. The evaluation measures what that loses.
-	Disabled string
 }
 
 // timesSeen returns the number of earlier incidents that match. A remediation counts less than a statement of a user,
@@ -97,9 +95,7 @@ func (fs *facts) evaluate() (byFeature map[string]scores, ids []string) {
 
 	for _, f := range features {
 		byFeature[f.name] = scores{}
-		if f.name != fs.model.Disabled {
-			f.score(fs, byFeature[f.name])
-		}
+		f.score(fs, byFeature[f.name])
 
 		for id, s := range byFeature[f.name] {
 			if s.value >= minScore && len(s.facts) > 0 {
@@ -237,7 +233,7 @@ func (fs *facts) ownSignalOf(c *Candidate) *fact.Fact {
 
 	for _, f := range c.Defining {
 		// Missing telemetry has no series, and may have been lost on its way.
-		isMeasured := f.Source == fact.Metrics && f.Series != nil && !slices.Contains(passedOn, f.Symptom)
+		isMeasured := f.Source == fact.Metrics && f.Series != nil && f.Caller == "" && !slices.Contains(passedOn, f.Symptom)
 
 		if f.Entity == c.Entity && (f.Source == fact.State || isMeasured) {
 			return f

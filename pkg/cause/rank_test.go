@@ -75,15 +75,15 @@ func laggedSeries() []*fact.Fact {
 	follower.Times = leader.Times
 
 	return []*fact.Fact{
-		newFact(fact.Detector, fact.Latency, "orders", 1, func(f *fact.Fact) { f.Series, f.Onset = leader, 400_000 }),
-		newFact(fact.Detector, fact.Latency, "search", 1.1, func(f *fact.Fact) { f.Series, f.Onset = follower, 405_000 }),
+		newFact(fact.Metrics, fact.Latency, "orders", 1, func(f *fact.Fact) { f.Series, f.Onset = leader, 400_000 }),
+		newFact(fact.Metrics, fact.Latency, "search", 1.1, func(f *fact.Fact) { f.Series, f.Onset = follower, 405_000 }),
 	}
 }
 
 func TestEachFeatureScoresItsEvidence(t *testing.T) {
-	ownErrors := newFact(fact.Ledger, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Key = "errors of orders" })
-	slowQueries := newFact(fact.Ledger, fact.CallLatency, "db", 100, from("orders"))
-	refusal := newFact(fact.Ledger, fact.OwnErrors, "orders", 60, quoting("dial cache:6379", "cache"))
+	ownErrors := newFact(fact.Charges, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Key = "errors of orders" })
+	slowQueries := newFact(fact.Charges, fact.CallLatency, "db", 100, from("orders"))
+	refusal := newFact(fact.Charges, fact.OwnErrors, "orders", 60, quoting("dial cache:6379", "cache"))
 
 	// The fact of each case stands beside healthy calls from web to search.
 	cases := map[string]struct {
@@ -91,11 +91,11 @@ func TestEachFeatureScoresItsEvidence(t *testing.T) {
 		want string
 	}{
 		"graph":          {ownErrors, "orders"},
-		"failed_calls":   {newFact(fact.Ledger, fact.Unanswered, "orders", 100, from("web")), "orders"},
+		"failed_calls":   {newFact(fact.Charges, fact.Unanswered, "orders", 100, from("web")), "orders"},
 		"slow_calls":     {slowQueries, "db"},
 		"store":          {slowQueries, "db"},
 		"untraced":       {slowQueries, "db"},
-		"one_replica":    {newFact(fact.Ledger, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Confined = "orders" }), "orders"},
+		"one_replica":    {newFact(fact.Charges, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Confined = "orders" }), "orders"},
 		"down":           {newFact(fact.Metrics, fact.Silence, "orders", 0), "orders"},
 		"changes":        {newFact(fact.Change, fact.NewVersion, "orders", 0), "orders"},
 		"resources":      {newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries), "orders"},
@@ -153,7 +153,7 @@ func TestGrangerTestLeadsToTheEarlierOnset(t *testing.T) {
 }
 
 func TestChangeOfAnUnrelatedEntityIsNoCause(t *testing.T) {
-	in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", 100), newFact(fact.Change, fact.NewVersion, "search", 0))
+	in := shop(newFact(fact.Charges, fact.OwnErrors, "orders", 100), newFact(fact.Change, fact.NewVersion, "search", 0))
 
 	candidates := Rank(in, Model{})
 	require.Equal(t, "orders", candidates[0].Entity)
@@ -171,42 +171,42 @@ func TestHarmLeadsToItsRoot(t *testing.T) {
 		{
 			name: "a failure after a wait leads to a slow dependency",
 			facts: []*fact.Fact{
-				newFact(fact.Ledger, fact.OwnErrors, "web", 16, failsAfter(15)), newFact(fact.Spans, fact.Transit, "orders", 16, from("web")),
+				newFact(fact.Charges, fact.OwnErrors, "web", 16, failsAfter(15)), newFact(fact.Spans, fact.Transit, "orders", 16, from("web")),
 			},
 			want: "orders",
 		},
 		{
 			name: "an immediate failure does not",
 			facts: []*fact.Fact{
-				newFact(fact.Ledger, fact.OwnErrors, "web", 16, failsAfter(0.01)), newFact(fact.Spans, fact.Transit, "orders", 16, from("web")),
+				newFact(fact.Charges, fact.OwnErrors, "web", 16, failsAfter(0.01)), newFact(fact.Spans, fact.Transit, "orders", 16, from("web")),
 			},
 			want: "web",
 		},
 		{
 			name: "a failure after a wait leads to a store that holds locks",
 			facts: []*fact.Fact{
-				newFact(fact.Ledger, fact.OwnErrors, "orders", 50, failsAfter(30)), newFact(fact.Metrics, fact.HeldLocks, "db", 0, withSeries),
+				newFact(fact.Charges, fact.OwnErrors, "orders", 50, failsAfter(30)), newFact(fact.Metrics, fact.HeldLocks, "db", 0, withSeries),
 			},
 			want: "db",
 		},
 		{
 			name: "locks do not explain an immediate failure",
 			facts: []*fact.Fact{
-				newFact(fact.Ledger, fact.OwnErrors, "orders", 50, failsAfter(0.01)), newFact(fact.Metrics, fact.HeldLocks, "db", 0, withSeries),
+				newFact(fact.Charges, fact.OwnErrors, "orders", 50, failsAfter(0.01)), newFact(fact.Metrics, fact.HeldLocks, "db", 0, withSeries),
 			},
 			want: "orders",
 		},
 		{
 			name: "slightly slower queries do not explain a full pool",
 			facts: []*fact.Fact{
-				newFact(fact.Ledger, fact.PoolWait, "orders", 1000), newFact(fact.Ledger, fact.CallLatency, "db", 0.2, from("orders")),
+				newFact(fact.Charges, fact.PoolWait, "orders", 1000), newFact(fact.Charges, fact.CallLatency, "db", 0.2, from("orders")),
 			},
 			want: "orders",
 		},
 		{
 			name: "an error that names a service leads to the target of its failed calls",
 			facts: []*fact.Fact{
-				newFact(fact.Ledger, fact.OwnErrors, "web", 120, quoting("circuit breaker is open for orders", "orders")),
+				newFact(fact.Charges, fact.OwnErrors, "web", 120, quoting("circuit breaker is open for orders", "orders")),
 				newFact(fact.Spans, fact.OwnErrors, "web", 120, quoting("circuit breaker is open for orders", "orders")),
 				newFact(fact.Spans, fact.CallErrors, "db", 11, from("orders")),
 			},
@@ -215,7 +215,7 @@ func TestHarmLeadsToItsRoot(t *testing.T) {
 		{
 			name: "a service that answers has lost only its telemetry",
 			facts: []*fact.Fact{
-				newFact(fact.Ledger, fact.CallLatency, "orders", 100, from("web")), newFact(fact.Spans, fact.CallLatency, "orders", 100, from("web")),
+				newFact(fact.Charges, fact.CallLatency, "orders", 100, from("web")), newFact(fact.Spans, fact.CallLatency, "orders", 100, from("web")),
 				newFact(fact.Metrics, fact.Silence, "orders", 0), newFact(fact.Spans, fact.CallLatency, "db", 100, from("orders")),
 			},
 			want: "db",
@@ -229,7 +229,7 @@ func TestHarmLeadsToItsRoot(t *testing.T) {
 }
 
 func TestIdleConsumerIsTheCauseOnlyWhileMessagesAreSent(t *testing.T) {
-	idle := newFact(fact.Detector, fact.TrafficDown, "search", 1)
+	idle := newFact(fact.History, fact.TrafficDown, "search", 1)
 
 	for want, messages := range map[string]*fact.Fact{
 		"orders": newFact(fact.Spans, fact.TrafficDown, "events", 0, from("orders")),
@@ -247,7 +247,7 @@ func TestIdleConsumerIsTheCauseOnlyWhileMessagesAreSent(t *testing.T) {
 }
 
 func TestCallsWithoutAnAddressLeadToTheHarmedStoreOfTheirCaller(t *testing.T) {
-	in := shop(newFact(fact.Ledger, fact.CallLatency, "unnamed", 50, from("orders")), newFact(fact.Spans, fact.CallLatency, "db", 50, from("orders")))
+	in := shop(newFact(fact.Charges, fact.CallLatency, "unnamed", 50, from("orders")), newFact(fact.Spans, fact.CallLatency, "db", 50, from("orders")))
 	in.Entities["unnamed"] = Entity{Kind: evidence.External, IsUnnamed: true}
 
 	assert.Equal(t, "db", firstOf(t, in, Model{}).Entity)
@@ -256,13 +256,13 @@ func TestCallsWithoutAnAddressLeadToTheHarmedStoreOfTheirCaller(t *testing.T) {
 func TestChangedCallerIsTheRootOnlyOfCallsThatWereAnswered(t *testing.T) {
 	for quote, want := range map[string]string{`column "venue" does not exist`: "orders", "connection refused": "db"} {
 		deploy := newFact(fact.Change, fact.NewVersion, "orders", 0, func(f *fact.Fact) { f.Strength = 0.8 })
-		assert.Equal(t, want, rootOf(shop(newFact(fact.Ledger, fact.CallErrors, "db", 100, from("orders"), quoting(quote)), deploy)))
+		assert.Equal(t, want, rootOf(shop(newFact(fact.Charges, fact.CallErrors, "db", 100, from("orders"), quoting(quote)), deploy)))
 	}
 }
 
 func TestCrashedEntityIsDownOnce(t *testing.T) {
 	state, silence := newFact(fact.State, "crash_loop", "orders", 0), newFact(fact.Metrics, fact.Silence, "orders", 0)
-	harm := newFact(fact.Ledger, fact.OwnErrors, "orders", 100)
+	harm := newFact(fact.Charges, fact.OwnErrors, "orders", 100)
 
 	alone := Scores(shop(harm, state), Model{})["orders"]["down"]
 	assert.Positive(t, alone)
@@ -271,7 +271,7 @@ func TestCrashedEntityIsDownOnce(t *testing.T) {
 
 func TestStateInAnotherNamespaceExplainsNothing(t *testing.T) {
 	for namespace, want := range map[string]string{"shop": "cache", "": "cache", "other": "orders"} {
-		in := shop(newFact(fact.Ledger, fact.SelfTime, "orders", 100), newFact(fact.State, "crash_loop", "cache", 0))
+		in := shop(newFact(fact.Charges, fact.SelfTime, "orders", 100), newFact(fact.State, "crash_loop", "cache", 0))
 		in.Entities["orders"] = Entity{Kind: evidence.Service, IsTraced: true, Namespace: "shop"}
 		in.Entities["cache"] = Entity{Kind: evidence.Database, Namespace: namespace}
 
@@ -280,21 +280,21 @@ func TestStateInAnotherNamespaceExplainsNothing(t *testing.T) {
 }
 
 func TestFaultTypeComesFromTheKnowledgeBase(t *testing.T) {
-	slow := newFact(fact.Ledger, fact.SelfTime, "orders", 100)
+	slow := newFact(fact.Charges, fact.SelfTime, "orders", 100)
 
 	for want, facts := range map[knowledge.Kind][]*fact.Fact{
 		"slow_code":       {slow},
 		"cpu":             {slow, newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries)},
-		"errors":          {newFact(fact.Ledger, fact.OwnErrors, "orders", 100), newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries)},
-		"down":            {newFact(fact.Ledger, fact.Unanswered, "orders", 100, from("web"))},
-		knowledge.Unknown: {newFact(fact.Detector, fact.Metric, "orders", 1)},
+		"errors":          {newFact(fact.Charges, fact.OwnErrors, "orders", 100), newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries)},
+		"down":            {newFact(fact.Charges, fact.Unanswered, "orders", 100, from("web"))},
+		knowledge.Unknown: {newFact(fact.Metrics, fact.Metric, "orders", 1)},
 	} {
 		assert.Equal(t, want, firstOf(t, shop(facts...), Model{}).Mechanism.Kind)
 	}
 }
 
 func TestBlockedServiceThatSendsMetricsIsNotDown(t *testing.T) {
-	timeouts := newFact(fact.Ledger, fact.Unanswered, "orders", 100, from("web"), quoting("context deadline exceeded"))
+	timeouts := newFact(fact.Charges, fact.Unanswered, "orders", 100, from("web"), quoting("context deadline exceeded"))
 	timeouts.FailedSeconds = 10
 
 	in := shop(timeouts)
@@ -307,14 +307,14 @@ func TestBlockedServiceThatSendsMetricsIsNotDown(t *testing.T) {
 
 func TestOnlyARefusedCallHasAControl(t *testing.T) {
 	for quote, hasControl := range map[string]bool{"connection refused": true, "context deadline exceeded": false, "HTTP 502": false} {
-		in := shop(newFact(fact.Ledger, fact.Unanswered, "orders", 100, from("web"), quoting(quote)), newFact(fact.Spans, fact.Working, "search", 0, from("web")))
+		in := shop(newFact(fact.Charges, fact.Unanswered, "orders", 100, from("web"), quoting(quote)), newFact(fact.Spans, fact.Working, "search", 0, from("web")))
 		assert.Equal(t, hasControl, firstOf(t, in, Model{}).Control != nil, quote)
 	}
 }
 
 func TestRejectedCallsAreNoOutage(t *testing.T) {
 	for quote, want := range map[string]fact.Symptom{`relation "jobs" does not exist`: fact.FailedCalls, "connection refused": fact.CallErrors} {
-		in := shop(newFact(fact.Ledger, fact.CallErrors, "db", 100, from("orders"), quoting(quote)))
+		in := shop(newFact(fact.Charges, fact.CallErrors, "db", 100, from("orders"), quoting(quote)))
 		assert.Equal(t, want, firstOf(t, in, Model{}).Symptom.Name)
 	}
 }
@@ -332,7 +332,7 @@ func TestValidateRejectsFactsThatCannotBeRanked(t *testing.T) {
 
 func TestExhaustedPoolExplainsTheCallsThatStop(t *testing.T) {
 	in := shop(
-		newFact(fact.Ledger, fact.OwnErrors, "orders", 100, quoting("request timed out after 30000ms")),
+		newFact(fact.Charges, fact.OwnErrors, "orders", 100, quoting("request timed out after 30000ms")),
 		newFact(fact.Spans, fact.TrafficDown, "db", 0, from("orders")),
 		newFact(fact.Metrics, fact.PoolWait, "orders", 0, withSeries),
 	)
@@ -341,7 +341,7 @@ func TestExhaustedPoolExplainsTheCallsThatStop(t *testing.T) {
 }
 
 func TestMissingMessagesLeadToTheirQueue(t *testing.T) {
-	in := shop(newFact(fact.Detector, fact.CodePath, "orders", 50), newFact(fact.Spans, fact.TrafficDown, "topic", 0, from("orders")))
+	in := shop(newFact(fact.History, fact.CodePath, "orders", 50), newFact(fact.Spans, fact.TrafficDown, "topic", 0, from("orders")))
 	in.Entities["topic"] = Entity{Kind: evidence.Queue}
 	assert.Equal(t, "topic", firstOf(t, in, Model{}).Entity)
 
@@ -351,7 +351,7 @@ func TestMissingMessagesLeadToTheirQueue(t *testing.T) {
 
 func TestRefusedCallsOfAnotherServiceExplainNoSlowdown(t *testing.T) {
 	in := shop(
-		newFact(fact.Ledger, fact.SelfTime, "web", 40), newFact(fact.Spans, fact.SelfTime, "web", 40),
+		newFact(fact.Charges, fact.SelfTime, "web", 40), newFact(fact.Spans, fact.SelfTime, "web", 40),
 		newFact(fact.Spans, fact.CallErrors, "db", 60, from("orders"), func(f *fact.Fact) { f.FailedSeconds = 0.001 }),
 	)
 
@@ -359,7 +359,7 @@ func TestRefusedCallsOfAnotherServiceExplainNoSlowdown(t *testing.T) {
 }
 
 func TestStoreIsOverloadedByTheRequestsOfItsClient(t *testing.T) {
-	in := shop(newFact(fact.Ledger, fact.CallLatency, "db", 100, from("search")), newFact(fact.Spans, fact.TrafficUp, "search", 0))
+	in := shop(newFact(fact.Charges, fact.CallLatency, "db", 100, from("search")), newFact(fact.Spans, fact.TrafficUp, "search", 0))
 
 	candidates := Rank(in, Model{})
 	db := candidates[slices.IndexFunc(candidates, func(c Candidate) bool { return c.Entity == "db" })]
@@ -367,14 +367,14 @@ func TestStoreIsOverloadedByTheRequestsOfItsClient(t *testing.T) {
 }
 
 func TestCallsQueueAtAServiceThatWaitsForLocks(t *testing.T) {
-	in := shop(newFact(fact.Ledger, fact.Transit, "orders", 100, from("web")), newFact(fact.Metrics, fact.HeldLocks, "db", 0, withSeries))
+	in := shop(newFact(fact.Charges, fact.Transit, "orders", 100, from("web")), newFact(fact.Metrics, fact.HeldLocks, "db", 0, withSeries))
 	assert.Equal(t, "db", firstOf(t, in, Model{}).Entity)
 }
 
 func TestClientThatGivesUpOnItsServerIsNoCause(t *testing.T) {
 	in := shop(
-		newFact(fact.Ledger, fact.OwnErrors, "orders", 80, quoting("all servers are down")),
-		newFact(fact.Ledger, fact.CallErrors, "db", 20, from("orders"), quoting("connection refused")),
+		newFact(fact.Charges, fact.OwnErrors, "orders", 80, quoting("all servers are down")),
+		newFact(fact.Charges, fact.CallErrors, "db", 20, from("orders"), quoting("connection refused")),
 	)
 	assert.Equal(t, "orders", firstOf(t, in, Model{}).Entity)
 

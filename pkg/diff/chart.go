@@ -61,11 +61,11 @@ type plot struct {
 	events []int64
 }
 
-// Chart draws the series of some facts and flows.
+// Chart draws the series of some findings and flows.
 type Chart struct {
 	Axis
-	Facts []*Fact
-	Flows []*Flow
+	Findings []*Finding
+	Flows    []*Flow
 
 	steps map[summary.Key][]*summary.Row
 }
@@ -74,7 +74,7 @@ type Chart struct {
 func (c *Chart) Senders() []string {
 	var rows []*row
 
-	for _, f := range c.Facts {
+	for _, f := range c.Findings {
 		rows = slices.Concat(rows, f.Row.plot.counted, f.Row.plot.timed)
 	}
 
@@ -90,7 +90,7 @@ func (c *Chart) Senders() []string {
 	return slices.Sorted(maps.Keys(senders))
 }
 
-// Draw sets the series of the facts and the flows. steps is the result of a summary.Stepper for the axis.
+// Draw sets the series of the findings and the flows. steps is the result of a summary.Stepper for the axis.
 func (c *Chart) Draw(steps []*summary.Row) {
 	c.steps = map[summary.Key][]*summary.Row{}
 
@@ -98,7 +98,7 @@ func (c *Chart) Draw(steps []*summary.Row) {
 		c.steps[r.Key] = append(c.steps[r.Key], r)
 	}
 
-	for _, f := range c.Facts {
+	for _, f := range c.Findings {
 		f.Row.Series = c.series(f.Row.plot)
 	}
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/summary"
 )
 
@@ -39,7 +40,7 @@ func (c *comparison) compareCounts() {
 	c.compareAddresses(calls)
 }
 
-// compareRate adds a fact if steady work has nearly stopped or has multiplied, and reports whether it did.
+// compareRate adds a finding if steady work has nearly stopped or has multiplied, and reports whether it did.
 func (c *comparison) compareRate(s step, g *group, weight float64) bool {
 	expected := g.before.Count * c.scale()
 
@@ -64,39 +65,39 @@ func (c *comparison) compareRate(s step, g *group, weight float64) bool {
 
 	subject := phrase.Capitalize(s.description(g.rows))
 
-	fact := &Fact{
+	finding := &Finding{
 		Kind: KindCount, Text: fmt.Sprintf("%s rise to %.0f.%s", subject, g.now.Count, c.formatUsual(g.before.Count)),
 		Notable: weight >= weightCount && strength >= 1.5*minSurprise, Entities: s.entities(), Source: g.source(),
 		Figure: Figure{Value: g.now.Count}, Baseline: Figure{Value: g.before.Count}, weight: weight * saturate(strength, minSurprise),
 	}
 
-	symptom := s.symptomOf(TrafficUp)
-	symptom.Strength = fact.weight / weightCount
+	counted := s.factOf(fact.TrafficUp)
+	counted.Strength = finding.weight / weightCount
 
 	if s.name != "" {
-		symptom.Step = stepOf(g.largest(), Step{Calls: g.now.Count})
+		counted.Step = stepOf(g.largest(), fact.Step{Calls: g.now.Count})
 	}
 
 	if share < 1 {
-		symptom.Name = TrafficDown
-		fact.Text = fmt.Sprintf("%s fall to %.0f.%s", subject, g.now.Count, c.formatUsual(g.before.Count))
+		counted.Symptom = fact.TrafficDown
+		finding.Text = fmt.Sprintf("%s fall to %.0f.%s", subject, g.now.Count, c.formatUsual(g.before.Count))
 	}
 	if g.now.Count == 0 {
-		fact.Text = fmt.Sprintf("%s have stopped.%s", subject, c.formatUsual(g.before.Count))
+		finding.Text = fmt.Sprintf("%s have stopped.%s", subject, c.formatUsual(g.before.Count))
 	}
 
-	fact.Row = spanRow(g, "", "")
-	fact.Row.plot.counted = g.rows
-	c.setCounts(&fact.Row, g.now.Count, g.before.Count)
+	finding.Row = spanRow(g, "", "")
+	finding.Row.plot.counted = g.rows
+	c.setCounts(&finding.Row, g.now.Count, g.before.Count)
 
 	// The remaining spans may all have one step.
 	if s.name == "" {
-		fact.Row.Detail = ""
-		fact.Row.Quote = ""
+		finding.Row.Detail = ""
+		finding.Row.Quote = ""
 	}
 
-	fact.Symptoms = []Symptom{symptom}
-	c.add(fact)
+	finding.facts = []*fact.Fact{counted}
+	c.add(finding)
 
 	return true
 }
@@ -116,7 +117,7 @@ func (c *comparison) compareCallsPerRequest(calls []*row) {
 				continue
 			}
 
-			fact := &Fact{
+			finding := &Finding{
 				Kind: KindCount,
 				Text: fmt.Sprintf("Each request %s makes %s %s. Before: %s.",
 					step{name: op.name}.title(), phrase.Number(now), describe(g.current()), phrase.Number(before)),
@@ -124,17 +125,17 @@ func (c *comparison) compareCallsPerRequest(calls []*row) {
 				Figure: Figure{g.now.Count, served.now.Count}, Baseline: Figure{g.before.Count, served.before.Count},
 				harm: max(minListedHarm, (now-before)*served.now.Count*g.now.Mean()/harmfulSeconds), weight: 1,
 			}
-			fact.Symptoms = []Symptom{{Name: MoreCalls, Entity: e.sender, Harm: fact.harm, Strength: strengthOf(fact)}}
-			fact.Row = Row{
+			finding.facts = []*fact.Fact{{Symptom: fact.MoreCalls, Entity: e.sender.ID(), Harm: finding.harm, Strength: strengthOf(finding)}}
+			finding.Row = Row{
 				Entity: e.sender.Label, Signal: "Calls per request", Detail: step{name: op.name}.title(),
 				Before: phrase.Number(before), Now: phrase.Number(now), Tone: ToneSlow, plot: plot{counted: g.rows},
 			}
 
 			if e.callee != nil {
-				fact.Row.Signal = "Calls to " + e.callee.Label + " per request"
+				finding.Row.Signal = "Calls to " + e.callee.Label + " per request"
 			}
 
-			c.add(fact)
+			c.add(finding)
 		}
 	}
 }
@@ -171,11 +172,11 @@ func (c *comparison) compareAddresses(calls []*row) {
 			continue
 		}
 
-		c.add(&Fact{
+		c.add(&Finding{
 			Kind: KindCount, Notable: true, Entities: top.entities(), Onset: moved.onset(), Source: moved.source(),
 			Text:   fmt.Sprintf("%.0f %s go to the new address %s. Before: %s.", moved.now.Count, describe(moved.rows), address.name, strings.Join(old, ", ")),
 			Figure: Figure{Value: moved.now.Count}, weight: weightChange,
-			Symptoms: []Symptom{{Name: NewAddress, Entity: top.sender, Strength: saturate(moved.now.Count, 1)}},
+			facts: []*fact.Fact{{Symptom: fact.NewAddress, Entity: top.sender.ID(), Strength: saturate(moved.now.Count, 1)}},
 			Row: Row{
 				Entity: top.sender.Label, Signal: "Address of " + top.noun(), Before: strings.Join(old, ", "), Now: address.name,
 				Tone: ToneChange, plot: plot{counted: moved.rows},

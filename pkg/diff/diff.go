@@ -1,8 +1,11 @@
-// Package diff compares a period with its baseline, and states each difference as a counted fact.
+// Package diff compares a period with its baseline, and counts each difference.
 //
-// It is pure, looks at every entity, and knows no fault type, library or wording. An error that is new is
-// quoted, whether or not anything understands it. Each file has one comparison. rank.go orders their facts,
-// and thresholds.go has the tuned numbers.
+// Facts returns the differences for the ranking. Compare returns them as findings, which are the sentences and rows that the
+// API shows as its facts.
+//
+// The package is pure, looks at every entity, and knows no fault type or library. An error that is new is quoted, whether or
+// not anything understands it. Each file has one comparison. rank.go orders their findings, and thresholds.go has the
+// tuned numbers.
 //
 // Times are in Unix milliseconds.
 package diff
@@ -12,6 +15,8 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/evidence"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
@@ -34,6 +39,16 @@ type Input struct {
 	Scope   Scope
 	// IsAlerted is true if a user's rule has fired for the services of Scope.
 	IsAlerted bool
+
+	// Only Facts reads the remaining fields.
+
+	// Charges and BaselineCharges have the rows of the measure summary.Charged, which the other rows must omit.
+	Charges, BaselineCharges []*summary.Row
+	Conditions               []Condition
+	// Affected has the IDs of the entities whose harm is to be explained. An empty list selects all.
+	Affected []string
+	// Explained has the IDs of the entities whose harm belongs to other incidents. Nothing is charged to them.
+	Explained []string
 }
 
 // Sender describes when a resource has sent a signal.
@@ -47,6 +62,8 @@ type Sender struct {
 type Metric struct {
 	// Service is the ID of the sender.
 	Service, Replica string
+	// Entity is set if the series measures requests. It is the ID of their server or, if Peer is the ID of that server, of their client.
+	Entity, Peer string
 	// Unit is a UCUM code, and may be empty.
 	Name, Unit string
 	Attributes map[string]string
@@ -71,10 +88,10 @@ type Change struct {
 // Subject is the name or the ID of an entity. Its Kubernetes namespace may be empty.
 type Subject struct{ Name, Namespace string }
 
-// Kind is the type of a fact. The values and their figures are documented in the protobuf enum FactKind.
+// Kind is the type of a finding. The values and their figures are documented in the protobuf enum FactKind.
 type Kind int
 
-// The kinds of facts.
+// The kinds of findings.
 const (
 	KindEntry Kind = iota + 1
 	KindFailure
@@ -88,27 +105,29 @@ const (
 	KindUnchanged
 )
 
-// Fact is a counted difference.
-type Fact struct {
+// Finding is a counted difference, as people read it.
+type Finding struct {
 	Kind Kind
 	// Text has one or more sentences. Credentials are masked in the messages that it quotes, but not in names.
 	Text string
 	// Notable is false for context, and for differences that healthy systems often have.
 	Notable bool
-	// Entities begins with the entity that the fact is about. It is empty for a fact about the whole system.
+	// Entities begins with the entity that the finding is about. It is empty for a finding about the whole system.
 	Entities []*identity.Entity
 	// Onset is 0 if it is unknown.
 	Onset            int64
 	Figure, Baseline Figure
 	Source           Source
 	Row              Row
-	// Symptoms is empty for a fact that only repeats others, that the caller has reported, or that lost telemetry explains.
-	Symptoms []Symptom
+	// Key is fact.Fact.Key of its first fact. It may be empty.
+	Key string
 
-	// harm is the approximate number of requests that the fact accounts for. If it is 0, weight alone ranks
-	// the fact, from 0 to 1.
+	// facts is empty for a finding that only repeats others, that the caller has reported, or that lost telemetry explains.
+	facts []*fact.Fact
+	// harm is the approximate number of requests that the finding accounts for. If it is 0, weight alone ranks
+	// the finding, from 0 to 1.
 	harm, weight float64
-	// quote is the message that the fact quotes. With status and examples, it shows which facts say the same.
+	// quote is the message that the finding quotes. With status and examples, it shows which findings say the same.
 	quote, status string
 	examples      map[id.Trace]bool
 }
@@ -116,7 +135,7 @@ type Fact struct {
 // Figure is a measurement. Total is the number of spans among which it was made, or 0.
 type Figure struct{ Value, Total float64 }
 
-// Size returns the added seconds of a slow step, or the share of the spans that fail, from the figures of a fact. It returns 0 for
+// Size returns the added seconds of a slow step, or the share of the spans that fail, from the figures of a finding. It returns 0 for
 // other kinds, whose figures depend on the length of the period.
 func Size(kind Kind, figure, baseline Figure) float64 {
 	switch kind {
@@ -129,7 +148,7 @@ func Size(kind Kind, figure, baseline Figure) float64 {
 	}
 }
 
-// Source locates the telemetry of a fact.
+// Source locates the telemetry of a finding.
 type Source struct {
 	Service, SpanName, Template, Metric string
 	Traces                              []id.Trace
@@ -159,46 +178,65 @@ type comparison struct {
 	// compareReplicas sets losses.
 	losses losses
 
-	facts []*Fact
+	findings []*Finding
+	// facts has the facts of the findings, and the facts without a finding.
+	facts []*fact.Fact
 }
 
-// Compare returns all facts, most important first. table must have been built from the senders and rows of in.
+// Compare returns all findings, most important first. table must have been built from the senders and rows of in.
 // It returns a *NoMatchError if in.Scope selects nothing.
-func Compare(in *Input, table *identity.Table) ([]*Fact, error) {
+func Compare(in *Input, table *identity.Table) ([]*Finding, error) {
 	c := &comparison{Input: in, table: table}
-	if err := c.selectRows(); err != nil {
+	if err := c.compare(); err != nil {
 		return nil, err
+	}
+
+	return c.findings, nil
+}
+
+// compare runs all comparisons. A later one may read the facts of the earlier ones.
+func (c *comparison) compare() error {
+	if err := c.selectRows(); err != nil {
+		return err
 	}
 
 	c.steps = groupBy(c.spans, (*row).step)
 	c.works = groupBy(c.spans, (*row).work)
 	c.durations = groupBy(filter(c.requests, (*row).hasError), withoutMeasure)
 
-	logs := c.unusualLogs()
-	c.compareFailures(logs)
-	c.reportLogs(logs)
-	c.compareStalls()
-	c.reportChanges()
-
 	if c.hasBaseline() {
 		c.compareTimes()
 		c.compareUnfinished()
 		c.compareMessages()
 		c.compareCounts()
-		c.compareReplicas()
 		c.compareMetrics()
+	}
+
+	logs := c.unusualLogs()
+	c.compareFailures(logs)
+	c.reportLogs(logs)
+	c.compareStalls()
+	c.compareCharges()
+	c.compareRequestMetrics()
+	c.reportConditions()
+	c.reportChanges()
+
+	if c.hasBaseline() {
+		c.compareReplicas()
 		c.compareEntries()
 		c.reportUnchanged()
 	}
 
-	if in.IsAlerted {
+	if c.IsAlerted {
 		c.promoteAlerted()
 	}
 
-	return rank(c.facts), nil
+	c.findings = rank(c.findings)
+
+	return nil
 }
 
-// promoteAlerted makes more facts of the selected entities notable, because a rule says that these are not healthy. These facts are
+// promoteAlerted makes more findings of the selected entities notable, because a rule says that these are not healthy. These findings are
 // a smaller slowdown and, for an entity without spans, any shift of a metric.
 func (c *comparison) promoteAlerted() {
 	var selected []*identity.Entity
@@ -206,7 +244,7 @@ func (c *comparison) promoteAlerted() {
 		selected = append(selected, c.table.Find(name)...)
 	}
 
-	for _, f := range c.facts {
+	for _, f := range c.findings {
 		if len(f.Entities) == 0 || !slices.Contains(selected, f.Entities[0]) {
 			continue
 		}
@@ -216,25 +254,25 @@ func (c *comparison) promoteAlerted() {
 	}
 }
 
-// AppendOtherRoutes appends the notable facts of in without its routes to the facts of in, unless these have one of the same kind
+// AppendOtherRoutes appends the notable findings of in without its routes to the findings of in, unless these have one of the same kind
 // and entities. The harm to some routes may come from other work in their services.
-func AppendOtherRoutes(facts []*Fact, in Input, table *identity.Table) ([]*Fact, error) {
+func AppendOtherRoutes(findings []*Finding, in Input, table *identity.Table) ([]*Finding, error) {
 	in.Scope.Routes = nil
 
 	wider, err := Compare(&in, table)
-	own := facts
+	own := findings
 
 	for _, f := range wider {
-		isCovered := slices.ContainsFunc(own, func(other *Fact) bool { return other.Kind == f.Kind && slices.Equal(other.Entities, f.Entities) })
+		isCovered := slices.ContainsFunc(own, func(other *Finding) bool { return other.Kind == f.Kind && slices.Equal(other.Entities, f.Entities) })
 
 		if f.Notable && !isCovered {
 			f.Text = "Outside the affected routes: " + f.Text
 			f.Row.Detail = phrase.Join(", ", f.Row.Detail, "outside the affected routes")
-			facts = append(facts, f)
+			findings = append(findings, f)
 		}
 	}
 
-	return facts, err
+	return findings, err
 }
 
 func (c *comparison) hasBaseline() bool { return len(c.Baseline) > 0 }
@@ -249,4 +287,35 @@ func (c *comparison) settledShare() float64 {
 	return min(1, max(0, float64(c.Settled-c.Period.Start)/float64(c.Period.End-c.Period.Start)))
 }
 
-func (c *comparison) add(f *Fact) { c.facts = append(c.facts, f) }
+// add adds a finding, and gives its facts what they have in common with it.
+func (c *comparison) add(finding *Finding) {
+	for _, f := range finding.facts {
+		f.Source = cmp.Or(sources[finding.Kind], fact.Spans)
+		f.Key = cmp.Or(f.Key, keyOf(f, f.Quote, ""))
+		f.Text = cmp.Or(f.Text, finding.Text)
+		f.Onset = evidence.Time(finding.Onset)
+		f.Size = Size(finding.Kind, finding.Figure, finding.Baseline)
+		f.IsMinor = !finding.Notable
+
+		if len(finding.Source.Traces) > 0 {
+			f.TraceID = finding.Source.Traces[0].String()
+		}
+
+		assignUnnamedCall(f)
+	}
+
+	if len(finding.facts) > 0 && finding.Kind != KindUnchanged {
+		finding.Key = finding.facts[0].Key
+	}
+
+	c.findings = append(c.findings, finding)
+	c.facts = append(c.facts, finding.facts...)
+}
+
+// sources has the source of the facts of each kind of finding that does not count spans.
+var sources = map[Kind]fact.Source{KindLog: fact.Logs, KindReplica: fact.Metrics, KindMetric: fact.Metrics}
+
+// has reports whether any clear fact that has been counted so far matches.
+func (c *comparison) has(matches func(*fact.Fact) bool) bool {
+	return slices.ContainsFunc(c.facts, func(f *fact.Fact) bool { return f.IsClear() && matches(f) })
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
@@ -65,7 +66,7 @@ func TestReachingTheCPULimitIsSaturation(t *testing.T) {
 			e := &identity.Entity{IsTraced: true}
 
 			s, isShift := c.findShift(m, e, slices.Repeat([]float64{test.usual}, 10))
-			require.Equal(t, test.wantSaturated, isShift && metricSymptom(e, s).IsSaturated)
+			require.Equal(t, test.wantSaturated, isShift && metricFact(e, s).Strength == 1)
 		})
 	}
 }
@@ -147,11 +148,11 @@ func TestJobWhoseCallsFailDoesNotStillWork(t *testing.T) {
 	s.Rows = s.rows(1)
 	s.BaselineRows = newShop().rows(10)
 
-	facts, err := Compare(&s.Input, identity.New(nil, slices.Concat(s.Rows, s.BaselineRows), nil))
+	findings, err := Compare(&s.Input, identity.New(nil, slices.Concat(s.Rows, s.BaselineRows), nil))
 	require.NoError(t, err)
 
 	var texts []string
-	for _, f := range facts {
+	for _, f := range findings {
 		texts = append(texts, f.Text)
 	}
 
@@ -260,9 +261,9 @@ func TestRequestMetricsConfineFailures(t *testing.T) {
 				in.Metrics = append(in.Metrics, m)
 			}
 
-			facts, err := Compare(in, identity.New(senders, nil, nil))
+			findings, err := Compare(in, identity.New(senders, nil, nil))
 			require.NoError(t, err)
-			require.True(t, slices.ContainsFunc(facts, func(f *Fact) bool { return f.Text == "The metric requests of legacy has risen "+test.want }))
+			require.True(t, slices.ContainsFunc(findings, func(f *Finding) bool { return f.Text == "The metric requests of legacy has risen "+test.want }))
 		})
 	}
 }
@@ -301,11 +302,11 @@ func TestCallsFailEarlyUnlessTheirCalleeIsSlower(t *testing.T) {
 			in.Rows = rows(1, test.outside, test.inside, "timeout")
 			in.BaselineRows = rows(10, time.Millisecond, usual, "")
 
-			facts, err := Compare(in, identity.New(nil, slices.Concat(in.Rows, in.BaselineRows), nil))
+			findings, err := Compare(in, identity.New(nil, slices.Concat(in.Rows, in.BaselineRows), nil))
 			require.NoError(t, err)
 
-			at := slices.IndexFunc(facts, func(f *Fact) bool { return f.Kind == KindFailure })
-			require.Equal(t, test.want, facts[at].Symptoms[0].IsEarly)
+			at := slices.IndexFunc(findings, func(f *Finding) bool { return f.Kind == KindFailure })
+			require.Equal(t, test.want, findings[at].facts[0].Symptom == fact.ShortTimeout)
 		})
 	}
 }

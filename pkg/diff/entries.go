@@ -8,10 +8,11 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/summary"
 )
 
-// maxUnchanged limits the operations or edges that one fact names.
+// maxUnchanged limits the operations or edges that one finding names.
 const maxUnchanged = 5
 
 // compareEntries reports the harmed entry operations of each entity, and those that still work.
@@ -74,19 +75,19 @@ func (c *comparison) addFailedEntries(failed, all *group) {
 		status = fmt.Sprintf(", %.0f with status %s", frequent.now.Count, status)
 	}
 
-	fact := &Fact{
+	finding := &Finding{
 		Kind: KindEntry, Entities: all.rows[0].entities(), Onset: failed.onset(), Source: failed.source(),
 		Notable: c.isNotable(failed), weight: weightEntry * saturate(failed.now.Count, minNotableCount),
 		Figure: Figure{failed.now.Count, all.now.Count}, Baseline: Figure{failed.before.Count, all.before.Count},
 	}
-	fact.Text = fmt.Sprintf("%.0f of %.0f %s have unusual errors%s.%s",
-		failed.now.Count, all.now.Count, describe(failed.current()), status, c.formatBefore(fact.Baseline))
+	finding.Text = fmt.Sprintf("%.0f of %.0f %s have unusual errors%s.%s",
+		failed.now.Count, all.now.Count, describe(failed.current()), status, c.formatBefore(finding.Baseline))
 
-	fact.Row = spanRow(failed, "", " with unusual errors")
-	fact.Row.Tone = ToneFailed
-	c.setParts(&fact.Row, failed, all)
+	finding.Row = spanRow(failed, "", " with unusual errors")
+	finding.Row.Tone = ToneFailed
+	c.setParts(&finding.Row, failed, all)
 
-	c.add(fact)
+	c.add(finding)
 }
 
 func (c *comparison) addSlowEntries(s slowdown) {
@@ -98,7 +99,7 @@ func (c *comparison) addSlowEntries(s slowdown) {
 	text := fmt.Sprintf("%s take %s (mean of %.0f). Before: %s.",
 		phrase.Capitalize(describe(s.current())), phrase.Seconds(s.now.Mean()), s.now.Count, phrase.Seconds(s.before.Mean()))
 
-	c.add(&Fact{
+	c.add(&Finding{
 		Kind: KindEntry, Text: text, Entities: s.rows[0].entities(), Source: s.source(),
 		Notable: s.isNotable(), weight: weightEntry * saturate(s.harm, minNotableCount),
 		Figure: Figure{Total: s.now.Count}, Baseline: Figure{Total: s.before.Count},
@@ -150,26 +151,26 @@ func (c *comparison) addUnchanged(heading string, working []*group, nameOf func(
 		return
 	}
 
-	involvement := involvementOf(c.facts)
+	involvement := involvementOf(c.findings)
 	relevance := func(g *group) float64 { return involvement[g.rows[0].sender] + involvement[g.rows[0].callee] }
 
 	slices.SortStableFunc(working, func(a, b *group) int {
 		return cmp.Or(cmp.Compare(relevance(b), relevance(a)), cmp.Compare(b.now.Count, a.now.Count), cmp.Compare(nameOf(a.rows[0]), nameOf(b.rows[0])))
 	})
 
-	fact := &Fact{Kind: KindUnchanged, weight: weightUnchanged}
+	finding := &Finding{Kind: KindUnchanged, weight: weightUnchanged}
 
 	var names []string
 
 	for _, g := range working {
-		fact.Figure.Value += g.now.Count
-		fact.Baseline.Value += g.before.Count
+		finding.Figure.Value += g.now.Count
+		finding.Baseline.Value += g.before.Count
 
 		if r := g.rows[0]; r.callee != nil && r.callee != r.sender {
-			symptom := r.symptomOf(Working)
-			symptom.Strength = saturate(g.now.Count, minBaselineCount)
-			symptom.Text = fmt.Sprintf("%.0f calls from %s to %s have their usual errors and times.", g.now.Count, r.sender.Label, r.callee.Label)
-			fact.Symptoms = append(fact.Symptoms, symptom)
+			counted := r.factOf(fact.Working)
+			counted.Strength = saturate(g.now.Count, minBaselineCount)
+			counted.Text = fmt.Sprintf("%.0f calls from %s to %s have their usual errors and times.", g.now.Count, r.sender.Label, r.callee.Label)
+			finding.facts = append(finding.facts, counted)
 		}
 
 		if len(names) < maxUnchanged {
@@ -181,8 +182,8 @@ func (c *comparison) addUnchanged(heading string, working []*group, nameOf func(
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
 
-	fact.Text = heading + ": " + strings.Join(names, ", ") + "."
-	fact.Row = Row{Signal: heading, Detail: strings.Join(names, ", ")}
+	finding.Text = heading + ": " + strings.Join(names, ", ") + "."
+	finding.Row = Row{Signal: heading, Detail: strings.Join(names, ", ")}
 
-	c.add(fact)
+	c.add(finding)
 }

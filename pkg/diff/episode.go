@@ -16,7 +16,7 @@ const (
 	maxStepLevel = 3
 )
 
-// EpisodeSearch finds the time in which a fact has held. That time may begin long before the period of the fact, and may end
+// EpisodeSearch finds the time in which a finding has held. That time may begin long before the period of the finding, and may end
 // within or after it. Draw must be called before Episode.
 type EpisodeSearch struct {
 	Chart
@@ -25,18 +25,18 @@ type EpisodeSearch struct {
 	baseline summary.Ranges
 }
 
-// NewEpisodeSearch returns a search for the first notable fact that has a level, preferably with a tone unless that is 0, or else for the
+// NewEpisodeSearch returns a search for the first notable finding that has a level, preferably with a tone unless that is 0, or else for the
 // first notable event. It covers the time from the start of the baseline, which must not be empty, to until. It returns nil if there
-// is no such fact.
-func NewEpisodeSearch(in *Input, facts []*Fact, tone Tone, until int64) *EpisodeSearch {
-	hasLevel := func(f *Fact) bool { return f.Notable && f.Row.plot.hasLevel() }
+// is no such finding.
+func NewEpisodeSearch(in *Input, findings []*Finding, tone Tone, until int64) *EpisodeSearch {
+	hasLevel := func(f *Finding) bool { return f.Notable && f.Row.plot.hasLevel() }
 
-	at := slices.IndexFunc(facts, func(f *Fact) bool { return hasLevel(f) && (tone == 0 || f.Row.Tone == tone) })
+	at := slices.IndexFunc(findings, func(f *Finding) bool { return hasLevel(f) && (tone == 0 || f.Row.Tone == tone) })
 	if at < 0 {
-		at = slices.IndexFunc(facts, hasLevel)
+		at = slices.IndexFunc(findings, hasLevel)
 	}
 	if at < 0 {
-		at = slices.IndexFunc(facts, func(f *Fact) bool { return f.Notable && f.Onset != 0 })
+		at = slices.IndexFunc(findings, func(f *Finding) bool { return f.Notable && f.Onset != 0 })
 	}
 	if at < 0 {
 		return nil
@@ -44,7 +44,7 @@ func NewEpisodeSearch(in *Input, facts []*Fact, tone Tone, until int64) *Episode
 
 	axis := Axis{Range: summary.Range{Start: in.Baseline[0].Start, End: max(until, in.Period.End)}, Step: episodeStep}
 
-	return &EpisodeSearch{Chart: Chart{Axis: axis, Facts: facts[at : at+1]}, period: in.Period, baseline: in.Baseline}
+	return &EpisodeSearch{Chart: Chart{Axis: axis, Findings: findings[at : at+1]}, period: in.Period, baseline: in.Baseline}
 }
 
 func (p plot) hasLevel() bool {
@@ -55,7 +55,7 @@ func (p plot) hasLevel() bool {
 // baseline. Each end is the maximum of a cumulative sum (Hinkley, "Inference about the change-point from cumulative sum tests",
 // Biometrika 58, 1971). The episode of an event lasts to the end of the search.
 func (s *EpisodeSearch) Episode() summary.Range {
-	f := s.Facts[0]
+	f := s.Findings[0]
 	if !f.Row.plot.hasLevel() {
 		return summary.Range{Start: min(f.Onset, s.period.Start), End: s.End}
 	}

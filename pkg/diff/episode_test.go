@@ -20,9 +20,9 @@ func episodeOf(values []float32, firedMinute int64) (start, end float64) {
 		Baseline: summary.Ranges{{End: 10 * minute}},
 	}
 
-	f := &Fact{Notable: true, Row: Row{Tone: ToneSlow, plot: plot{metric: new(Metric)}, Series: &Series{Values: values}}}
-	other := &Fact{Notable: true, Row: Row{Tone: ToneFailed, plot: f.Row.plot}}
-	found := NewEpisodeSearch(in, []*Fact{{}, other, f}, ToneSlow, int64(len(values))*episodeStep.Milliseconds()).Episode()
+	f := &Finding{Notable: true, Row: Row{Tone: ToneSlow, plot: plot{metric: new(Metric)}, Series: &Series{Values: values}}}
+	other := &Finding{Notable: true, Row: Row{Tone: ToneFailed, plot: f.Row.plot}}
+	found := NewEpisodeSearch(in, []*Finding{{}, other, f}, ToneSlow, int64(len(values))*episodeStep.Milliseconds()).Episode()
 
 	return float64(found.Start) / float64(minute), float64(found.End) / float64(minute)
 }
@@ -79,9 +79,9 @@ func TestNoiseDoesNotMoveAnOnset(t *testing.T) {
 
 func TestEpisodeOfAnEventLastsFromItsOnset(t *testing.T) {
 	in := &Input{Period: summary.Range{Start: 29 * minute, End: 30 * minute}, Baseline: summary.Ranges{{End: 10 * minute}}}
-	require.Nil(t, NewEpisodeSearch(in, []*Fact{{Onset: 20 * minute}}, 0, 33*minute), "the fact is not notable")
+	require.Nil(t, NewEpisodeSearch(in, []*Finding{{Onset: 20 * minute}}, 0, 33*minute), "the finding is not notable")
 
-	search := NewEpisodeSearch(in, []*Fact{{Notable: true, Onset: 20 * minute}}, 0, 33*minute)
+	search := NewEpisodeSearch(in, []*Finding{{Notable: true, Onset: 20 * minute}}, 0, 33*minute)
 	require.Equal(t, summary.Range{Start: 20 * minute, End: 33 * minute}, search.Episode())
 }
 

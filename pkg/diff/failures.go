@@ -5,19 +5,20 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/identity"
-	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/summary"
 )
 
 const (
 	// maxGroups limits the errors, and the log messages, that are examined. The largest are kept.
 	maxGroups = 5000
-	// maxFindings limits those that remain after merging. It exceeds the number of facts in a response.
-	maxFindings = 500
+	// maxMergedGroups limits those that remain after merging. It exceeds the number of findings in a response.
+	maxMergedGroups = 500
 )
 
 // ending is the way in which spans end.
@@ -28,21 +29,21 @@ type ending struct {
 
 func (r *row) ending() ending { return ending{r.Outcome, r.Status, r.Template} }
 
-// finding is a group of unusual errors or log records.
-type finding struct {
+// errorGroup is a group of unusual errors or log records.
+type errorGroup struct {
 	*group
 	examples map[id.Trace]bool
 	text     string
 	words    map[string]bool
 }
 
-func newFinding(g *group) *finding {
+func newErrorGroup(g *group) *errorGroup {
 	text := g.message()
-	return &finding{group: g, examples: g.traces(), text: text, words: words(text)}
+	return &errorGroup{group: g, examples: g.traces(), text: text, words: words(text)}
 }
 
 // quotation returns the end of a sentence with the message of f.
-func (f *finding) quotation() string {
+func (f *errorGroup) quotation() string {
 	if slices.ContainsFunc(f.current(), func(r *row) bool { return r.Text != f.text }) && f.text != summary.Overflow {
 		return ", such as " + quote(f.text)
 	}
@@ -51,7 +52,7 @@ func (f *finding) quotation() string {
 }
 
 // messageIn returns the message that f has in some traces. Its other messages are similar, but may name another dependency.
-func (f *finding) messageIn(traces map[id.Trace]bool) string {
+func (f *errorGroup) messageIn(traces map[id.Trace]bool) string {
 	isShared := map[string]bool{}
 
 	for _, r := range f.current() {
@@ -80,18 +81,18 @@ func overlap(examples, others map[id.Trace]bool) float64 {
 	return ratio(shared, float64(len(examples)))
 }
 
-// mergeSimilar returns the findings of some groups, largest first. It merges those that have the same key and say the same.
-func mergeSimilar[K comparable](all []*group, keyOf func(*row) K) (merged []*finding) {
+// mergeSimilar returns the groups of some groups, largest first. It merges those that have the same key and say the same.
+func mergeSimilar[K comparable](all []*group, keyOf func(*row) K) (merged []*errorGroup) {
 	slices.SortStableFunc(all, func(a, b *group) int { return cmp.Compare(b.now.Count, a.now.Count) })
 
 	for _, g := range all[:min(len(all), maxGroups)] {
-		f := newFinding(g)
+		f := newErrorGroup(g)
 
-		i := slices.IndexFunc(merged, func(m *finding) bool {
+		i := slices.IndexFunc(merged, func(m *errorGroup) bool {
 			return keyOf(m.rows[0]) == keyOf(g.rows[0]) && m.absorbs(f)
 		})
 		if i < 0 {
-			if len(merged) < maxFindings {
+			if len(merged) < maxMergedGroups {
 				merged = append(merged, f)
 			}
 
@@ -113,8 +114,8 @@ func mergeSimilar[K comparable](all []*group, keyOf func(*row) K) (merged []*fin
 	return merged
 }
 
-// absorbs reports whether a smaller finding says the same as f. Rare messages are examples of those beyond the limit.
-func (f *finding) absorbs(smaller *finding) bool {
+// absorbs reports whether a smaller group says the same as f. Rare messages are examples of those beyond the limit.
+func (f *errorGroup) absorbs(smaller *errorGroup) bool {
 	template := f.rows[0].Template
 	isExample := template == summary.Overflow && smaller.now.Count < minNotableCount
 
@@ -186,7 +187,7 @@ func (g *group) countUsualEndings() {
 
 // compareFailures reports where unusual errors begin. An error above such an origin is listed only if it says
 // something else.
-func (c *comparison) compareFailures(logs []*finding) {
+func (c *comparison) compareFailures(logs []*errorGroup) {
 	type site struct {
 		edge
 		role    summary.Role
@@ -197,7 +198,7 @@ func (c *comparison) compareFailures(logs []*finding) {
 	failures := mergeSimilar(unusualEndings(c.steps), func(r *row) site { return site{r.edge, r.Role, r.Outcome, r.Status} })
 	witnesses := slices.Concat(failures, logs)
 
-	var origins, others []*finding
+	var origins, others []*errorGroup
 
 	for _, f := range failures {
 		if f.isOrigin() {
@@ -216,46 +217,41 @@ func (c *comparison) compareFailures(logs []*finding) {
 			continue
 		}
 
-		fact := c.failureFact(f)
+		var related string
+
+		finding := c.failureFinding(f)
 		if isRepeated {
-			fact.Text += " These follow other errors in their traces."
-			fact.weight = weightRepeated * saturate(fact.harm, minNotableCount)
-			fact.harm = 0
+			finding.Text += " These follow other errors in their traces."
+			finding.weight = weightRepeated * saturate(finding.harm, minNotableCount)
+			finding.harm = 0
 		} else if w := mostSpecific(f, witnesses); w != nil {
-			text := w.messageIn(f.examples)
-			fact.Text += fmt.Sprintf(" In the same traces, %s reports %s.", w.rows[0].sender.Label, quote(text))
-			fact.quote += " " + text
-			fact.Symptoms[0].Related = text
-			fact.Row.setMessage(text)
+			related = w.messageIn(f.examples)
+			finding.Text += fmt.Sprintf(" In the same traces, %s reports %s.", w.rows[0].sender.Label, quote(related))
+			finding.quote += " " + related
+			finding.Row.setMessage(related)
 		}
 
-		fact.Entities = c.withMentions(fact.Entities, f.rows[0].sender, fact.quote)
-		fact.Symptoms[0].Mentions = c.table.Mentions(f.rows[0].sender, fact.quote)
-
-		if !f.isOrigin() {
-			fact.Symptoms[0].Name = string(semantics.Errors)
-			fact.Symptoms[0].Harm = 0
-		}
-
-		c.add(fact)
+		finding.Entities = c.withMentions(finding.Entities, f.rows[0].sender, finding.quote)
+		c.completeFailure(finding, f, related)
+		c.add(finding)
 
 		for t := range f.examples {
 			explained[t] = true
 		}
 
-		for word := range words(fact.quote) {
+		for word := range words(finding.quote) {
 			quoted[word] = true
 		}
 	}
 }
 
-func (f *finding) isOrigin() bool {
+func (f *errorGroup) isOrigin() bool {
 	first := f.where(func(r *row) bool { return r.Flags&summary.Origin != 0 })
 	return 2*first.now.Count >= f.now.Count
 }
 
 // mostSpecific returns the error or log template in the traces of f that adds most to a missing or short message, or nil.
-func mostSpecific(f *finding, witnesses []*finding) (best *finding) {
+func mostSpecific(f *errorGroup, witnesses []*errorGroup) (best *errorGroup) {
 	const minWords, enoughWords = 5, 12
 
 	if len(f.words) >= minWords {
@@ -283,63 +279,102 @@ func mostSpecific(f *finding, witnesses []*finding) (best *finding) {
 	return best
 }
 
-func (c *comparison) failureFact(f *finding) *Fact {
+func (c *comparison) failureFinding(f *errorGroup) *Finding {
 	top := f.largest()
 	spans := c.spansOf(f.rows)
 	all := totalOf(f.current(), c.steps, c.works)
 
-	fact := &Fact{
+	finding := &Finding{
 		Kind: KindFailure, Entities: top.entities(), Onset: f.onset(), Source: f.source(),
 		quote: f.text, status: top.Status, examples: f.examples,
 		Figure: Figure{f.now.Count, all.now.Count}, Baseline: Figure{f.before.Count, all.before.Count},
 		harm: f.now.Count - ratio(f.before.Count, spans.before.Count)*spans.now.Count, weight: 1,
 	}
-	fact.Notable = c.isNotable(f.group)
+	finding.Notable = c.isNotable(f.group)
 
 	// A failure after a long wait has also occupied a worker or a connection.
-	fact.harm *= math.Sqrt(max(1, f.now.Mean()/harmfulSeconds))
+	finding.harm *= math.Sqrt(max(1, f.now.Mean()/harmfulSeconds))
 
 	// Such a span need not harm its request.
 	if top.Outcome < summary.Rejected {
-		fact.harm /= 2
+		finding.harm /= 2
 	}
 
-	fact.Text = fmt.Sprintf("%.0f of %.0f %s %s", f.now.Count, all.now.Count, describe(f.current()), verbOf(top.Outcome))
+	finding.Text = fmt.Sprintf("%.0f of %.0f %s %s", f.now.Count, all.now.Count, describe(f.current()), verbOf(top.Outcome))
 	if top.Status != "" {
-		fact.Text += " with status " + top.Status
+		finding.Text += " with status " + top.Status
 	}
 	if seconds := c.durationOf(f); seconds > 0 {
-		fact.Text += " after " + phrase.Seconds(seconds)
+		finding.Text += " after " + phrase.Seconds(seconds)
 	}
 	if f.text != "" {
-		fact.Text += f.quotation()
+		finding.Text += f.quotation()
 	}
 
 	concentration := c.concentration(f.current(), spans.current(), countOf)
-	fact.Text += "." + c.formatBefore(fact.Baseline) + concentration.sentence
-	fact.Row = c.failureRow(f, all, concentration)
+	finding.Text += "." + c.formatBefore(finding.Baseline) + concentration.sentence
+	finding.Row = c.failureRow(f, all, concentration)
 
-	symptom := failureSymptom(top, f.now.Mean())
-	symptom.Harm = fact.harm
-	symptom.Strength = strengthOf(fact)
-	symptom.Status = top.Status
-	symptom.FailedSeconds = max(c.durationOf(f), f.now.Mean())
-	symptom.IsEarly = c.failsEarly(f, spans)
-	symptom.locate(f.current(), Step{Calls: spans.now.Count, Harmed: f.now.Count}, concentration)
+	counted := failureFact(top, f.now.Mean())
+	counted.Harm = max(0, finding.harm)
+	counted.Strength = max(0, strengthOf(finding))
+	counted.FailedSeconds = max(c.durationOf(f), f.now.Mean())
+	counted.FailureRatio = ratio(f.now.Count, spans.now.Count)
+	locate(counted, f.current(), fact.Step{Calls: spans.now.Count, Harmed: f.now.Count}, concentration)
 
-	if f.text != summary.Overflow {
-		symptom.Quote = f.text
+	finding.facts = []*fact.Fact{counted}
+
+	return finding
+}
+
+// completeFailure sets the parts of the fact of some errors that depend on their traces. related is a longer message in those
+// traces, or "".
+func (c *comparison) completeFailure(finding *Finding, errors *errorGroup, related string) {
+	f := finding.facts[0]
+
+	if errors.text != summary.Overflow {
+		f.Quote = errors.text
+	}
+	if !errors.isOrigin() {
+		f.Symptom = fact.Errors
+		f.Harm = 0
 	}
 
-	fact.Symptoms = []Symptom{symptom}
+	f.Key = keyOf(f, cmp.Or(related, f.Quote), "")
+	f.Quote = bestQuote(f.Quote, related)
+	f.Mentions = idsOf(c.table.Mentions(errors.rows[0].sender, finding.quote))
 
-	return fact
+	// Requests that hang have no spans yet, so their service looks as fast as before.
+	hangs := func(other *fact.Fact) bool { return other.Symptom == fact.Unfinished && other.Entity == f.Entity }
+
+	if f.Caller != "" && f.IsClear() && fact.IsDeadlineExceeded(f.Quote) && c.failsEarly(errors) && !c.has(hangs) {
+		f.Text = fmt.Sprintf("%s %s is not slower than before.", finding.Text, errors.largest().callee.Label)
+		assignShortTimeout(f, f.Caller, f.Entity)
+	}
+}
+
+// bestQuote prefers a related message, unless that lacks the reason that the own message gives.
+func bestQuote(own, related string) string {
+	givesReason := fact.Specificity(own) == fact.ReasonText && strings.Contains(own, " ")
+	if related == "" || givesReason && !strings.Contains(related, own) {
+		return own
+	}
+
+	return related
+}
+
+func idsOf(entities []*identity.Entity) (ids []string) {
+	for _, e := range entities {
+		ids = append(ids, e.ID())
+	}
+
+	return ids
 }
 
 // failsEarly reports whether some calls reach their callee and fail, although neither the callee nor the way to it is slower
-// than before. calls has all spans of their steps.
-func (c *comparison) failsEarly(f *finding, calls *group) bool {
-	top := f.largest()
+// than before.
+func (c *comparison) failsEarly(f *errorGroup) bool {
+	top, calls := f.largest(), c.spansOf(f.rows)
 	if top.Role != summary.Call || top.Callee.Service == "" {
 		return false
 	}
@@ -369,7 +404,7 @@ func (g *group) slowerCount() float64 {
 
 // durationOf returns the mean duration of failed spans in seconds, which shows a timeout. It returns 0 if only their
 // self time is known.
-func (c *comparison) durationOf(f *finding) float64 {
+func (c *comparison) durationOf(f *errorGroup) float64 {
 	var durations summary.Counts
 
 	for _, r := range f.current() {

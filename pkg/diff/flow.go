@@ -39,7 +39,7 @@ type Flow struct {
 // FlowCounts holds the figures of a flow in one period.
 type FlowCounts struct{ Total, Failed, Slow, MeanSeconds float64 }
 
-// workKey is a kind of spans of one edge. A fact about several of its steps counts among all of it, as a flow does.
+// workKey is a kind of spans of one edge. A finding about several of its steps counts among all of it, as a flow does.
 type workKey struct {
 	edge
 	role  summary.Role
@@ -184,7 +184,7 @@ func (f *Flow) setRows(failed *group) {
 			f.succeeded = append(f.succeeded, r)
 		}
 
-		// The time of a failed call is a part of its own fact.
+		// The time of a failed call is a part of its own finding.
 		if f.Caller == nil || r.Outcome != summary.Failed {
 			f.timed = append(f.timed, r)
 		}

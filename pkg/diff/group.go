@@ -116,7 +116,7 @@ func (g *group) traces() map[id.Trace]bool {
 // onset returns the start of the first window of the period with observations.
 func (g *group) onset() int64 { return max(0, g.now.First-eventtime.Step.Milliseconds()) }
 
-// maxSourceNames keeps the search for the spans of a fact readable.
+// maxSourceNames keeps the search for the spans of a finding readable.
 const maxSourceNames = 10
 
 // source locates the spans of g. The examples come from its slowest rows.

@@ -125,10 +125,10 @@ func (s *shop) input() (*Input, *identity.Table) {
 	return &s.Input, identity.New(nil, slices.Concat(s.Rows, s.BaselineRows), nil)
 }
 
-// notable returns the notable facts against a healthy shop.
+// notable returns the notable findings against a healthy shop.
 func (s *shop) notable() (texts []string, err error) {
-	facts, err := Compare(s.input())
-	for _, f := range facts {
+	findings, err := Compare(s.input())
+	for _, f := range findings {
 		if f.Notable {
 			texts = append(texts, f.Text)
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/summary"
@@ -17,7 +18,7 @@ import (
 var exportFailure = regexp.MustCompile(`(?i)failed to (export|upload) (span|trace|log|metric)|while exporting (span|log|metric)|` +
 	`\b(traces|metrics|logs) export: |OTLPExporterError|encountered while exporting`)
 
-// logSource holds what the records of one fact have in common.
+// logSource holds what the records of one finding have in common.
 type logSource struct {
 	sender  *identity.Entity
 	outcome summary.Outcome
@@ -30,7 +31,7 @@ func (r *row) logSource() logSource { return logSource{r.sender, r.Outcome, r.St
 func (s logSource) isRoutine() bool { return s.outcome == summary.OK && s.status == "" }
 
 // unusualLogs returns the messages that are new or much more frequent than in the baseline.
-func (c *comparison) unusualLogs() []*finding {
+func (c *comparison) unusualLogs() []*errorGroup {
 	var found []*group
 
 	for source, records := range groupBy(c.logs, (*row).logSource).all {
@@ -89,12 +90,12 @@ func (c *comparison) unusualMessages(records *group) (found []*group) {
 	return found
 }
 
-func (c *comparison) reportLogs(found []*finding) {
+func (c *comparison) reportLogs(found []*errorGroup) {
 	for _, f := range found {
 		source := f.rows[0].logSource()
 		excess := f.now.Count - f.before.Count*c.scale()
 
-		fact := &Fact{
+		finding := &Finding{
 			Kind: KindLog, Entities: c.withMentions([]*identity.Entity{source.sender}, source.sender, f.text),
 			Onset: f.onset(), Source: f.recordSource(), Figure: Figure{Value: f.now.Count}, Baseline: Figure{Value: f.before.Count},
 			Notable: !source.isRoutine() && c.isNotable(f.group), weight: weightErrorLog,
@@ -102,42 +103,42 @@ func (c *comparison) reportLogs(found []*finding) {
 		}
 
 		if source.isRoutine() {
-			fact.weight = weightRoutineLog
+			finding.weight = weightRoutineLog
 		}
 
-		fact.weight *= saturate(excess, 1)
-		fact.Text = fmt.Sprintf("%s logs %s%s.", replicaOf(f.group), phrase.Plural(f.now.Count, source.noun()), f.quotation())
+		finding.weight *= saturate(excess, 1)
+		finding.Text = fmt.Sprintf("%s logs %s%s.", replicaOf(f.group), phrase.Plural(f.now.Count, source.noun()), f.quotation())
 
 		if c.hasBaseline() {
-			fact.Text += c.formatUsual(f.before.Count)
+			finding.Text += c.formatUsual(f.before.Count)
 		}
 
 		if overlap(f.examples, c.otherTraces) > 0.5 {
-			fact.Text += " Most are in the traces of other routes."
-			fact.Notable = false
-			fact.weight *= factorOtherRoute
+			finding.Text += " Most are in the traces of other routes."
+			finding.Notable = false
+			finding.weight *= factorOtherRoute
 		}
 
 		// An SDK that cannot reach its backend says nothing about the application.
 		if exportFailure.MatchString(f.text) {
-			fact.Notable = false
-			fact.weight *= factorOtherRoute
-			fact.Row.Tone = ToneNeutral
+			finding.Notable = false
+			finding.weight *= factorOtherRoute
+			finding.Row.Tone = ToneNeutral
 		}
 
 		// An access log only repeats the responses of its sender.
 		if source.outcome != summary.OK {
-			fact.Symptoms = []Symptom{{
-				Name: ErrorLogs, Entity: source.sender, Strength: fact.weight / weightErrorLog * saturate(excess, 1),
-				Quote: f.text, Status: source.status, Mentions: fact.Entities[1:],
+			finding.facts = []*fact.Fact{{
+				Symptom: fact.ErrorLogs, Entity: source.sender.ID(), Strength: max(0, finding.weight/weightErrorLog*saturate(excess, 1)),
+				Quote: f.text, Mentions: idsOf(finding.Entities[1:]),
 			}}
 		}
 
-		c.add(fact)
+		c.add(finding)
 	}
 }
 
-// maxSourceTemplates keeps the search for the records of a fact within the limits of a query and of a URL.
+// maxSourceTemplates keeps the search for the records of a finding within the limits of a query and of a URL.
 const maxSourceTemplates = 100
 
 // recordSource locates the log records of g, whose rows have the ID of their template as their name.
@@ -157,7 +158,7 @@ func (g *group) recordSource() Source {
 	return s
 }
 
-func (c *comparison) logRow(f *finding) Row {
+func (c *comparison) logRow(f *errorGroup) Row {
 	source := f.rows[0].logSource()
 
 	r := Row{

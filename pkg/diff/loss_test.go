@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
 )
@@ -110,13 +111,13 @@ func TestSharedGapIsNoSilence(t *testing.T) {
 				in.Senders = append(in.Senders, e.sender(in.Period.End))
 			}
 
-			facts, err := Compare(in, identity.New(nil, nil, nil))
+			findings, err := Compare(in, identity.New(nil, nil, nil))
 			require.NoError(t, err)
 
 			var silent []string
 
-			for _, f := range facts {
-				if len(f.Symptoms) > 0 && f.Symptoms[0].Name == Silence && f.Symptoms[0].Strength == 1 {
+			for _, f := range findings {
+				if len(f.facts) > 0 && f.facts[0].Symptom == fact.Silence && f.facts[0].Strength == 1 {
 					silent = append(silent, f.Source.Service)
 				}
 			}
@@ -147,9 +148,9 @@ func TestSilenceIsConfinedIfAnotherReplicaSendsMetrics(t *testing.T) {
 			in.Settled = in.Period.End
 			in.Senders = []Sender{a.lacks(45*time.Second, time.Hour).sender(in.Period.End), test.peer.sender(in.Period.End)}
 
-			facts, err := Compare(in, identity.New(nil, nil, nil))
+			findings, err := Compare(in, identity.New(nil, nil, nil))
 			require.NoError(t, err)
-			require.Equal(t, test.wantConfined, facts[0].Symptoms[0].Replica == "a")
+			require.Equal(t, test.wantConfined, findings[0].facts[0].Replica == "a")
 		})
 	}
 }

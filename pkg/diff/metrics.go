@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
@@ -17,10 +18,10 @@ import (
 )
 
 const (
-	// maxMetricsPerFact limits the metrics that are listed for one entity.
-	maxMetricsPerFact = 3
-	// maxSymptomsPerFact limits the metrics that a ranking considers for one entity.
-	maxSymptomsPerFact = 12
+	// maxMetricsPerFinding limits the metrics that are listed for one entity.
+	maxMetricsPerFinding = 3
+	// maxFactsPerFinding limits the metrics that a ranking considers for one entity.
+	maxFactsPerFinding = 12
 	// minMetricWeight omits the small shifts that some of many series always have.
 	minMetricWeight = 0.06
 	// minBaselinePoints is the number of points from which a series has a usual range.
@@ -81,7 +82,7 @@ func (c *comparison) compareMetrics() {
 			return cmp.Compare(fmt.Sprint(a.Attributes), fmt.Sprint(b.Attributes))
 		})
 
-		c.add(metricFact(e, shifts))
+		c.add(metricFinding(e, shifts))
 	}
 
 	c.compareMeasuredReplicas()
@@ -153,21 +154,22 @@ func (c *comparison) compareStartTime(m *Metric, e *identity.Entity) {
 	}
 }
 
-func metricFact(e *identity.Entity, shifts []shift) *Fact {
+func metricFinding(e *identity.Entity, shifts []shift) *Finding {
 	var parts []string
-	var symptoms []Symptom
+	var facts []*fact.Fact
 
 	isListed := map[string]bool{}
 
 	for _, s := range shifts {
-		next := metricSymptom(e, s)
-		isRepeated := func(earlier Symptom) bool { return earlier.Metric.Name == s.Name && earlier.Name == next.Name }
+		next := metricFact(e, s)
+		isRepeated := func(earlier *fact.Fact) bool { return earlier.Key == next.Key }
 
-		if len(symptoms) < maxSymptomsPerFact && !slices.ContainsFunc(symptoms, isRepeated) {
-			symptoms = append(symptoms, next)
+		if len(facts) < maxFactsPerFinding && !slices.ContainsFunc(facts, isRepeated) {
+			next.Series = seriesOf(e.ID(), s.Metric)
+			facts = append(facts, next)
 		}
 
-		if !isListed[s.Name] && len(parts) < maxMetricsPerFact {
+		if !isListed[s.Name] && len(parts) < maxMetricsPerFinding {
 			isListed[s.Name] = true
 			parts = append(parts, s.describe(e))
 		}
@@ -175,10 +177,10 @@ func metricFact(e *identity.Entity, shifts []shift) *Fact {
 
 	top := shifts[0]
 
-	return &Fact{
+	return &Finding{
 		Kind: KindMetric, Text: "Metrics of " + e.Label + ": " + strings.Join(parts, "; ") + ".", Notable: top.isNotable,
 		Entities: []*identity.Entity{e}, Onset: top.onset, Source: Source{Service: top.Service, Metric: top.Name},
-		Figure: Figure{Value: top.level}, Baseline: Figure{Value: top.usual}, weight: top.weight, Symptoms: symptoms, Row: top.row(e),
+		Figure: Figure{Value: top.level}, Baseline: Figure{Value: top.usual}, weight: top.weight, facts: facts, Row: top.row(e),
 	}
 }
 

@@ -8,18 +8,18 @@ import (
 	"github.com/triflow/triflow/pkg/identity"
 )
 
-// maxDiversified is the number of facts whose rank depends on the facts before them.
+// maxDiversified is the number of findings whose rank depends on the findings before them.
 const maxDiversified = 400
 
 // involvementOf returns how much each entity has to do with the differences, from 0 to 1. A store shares in the
 // involvement of its users, because a call that hangs has no span.
-func involvementOf(facts []*Fact) map[*identity.Entity]float64 {
+func involvementOf(findings []*Finding) map[*identity.Entity]float64 {
 	const ofNotable, ofStore = 0.5, 0.8
 
 	involvement := map[*identity.Entity]float64{}
-	highest := highestHarm(facts)
+	highest := highestHarm(findings)
 
-	for _, f := range facts {
+	for _, f := range findings {
 		share := math.Sqrt(f.harm / highest)
 		if f.Notable {
 			share = max(share, ofNotable)
@@ -40,31 +40,31 @@ func involvementOf(facts []*Fact) map[*identity.Entity]float64 {
 }
 
 // highestHarm has a lower bound, so that the noise of a healthy period does not get the full weight.
-func highestHarm(facts []*Fact) float64 {
+func highestHarm(findings []*Finding) float64 {
 	highest := 3.0 * minNotableCount
-	for _, f := range facts {
+	for _, f := range findings {
 		highest = max(highest, f.harm)
 	}
 
 	return highest
 }
 
-// rank orders facts by their weight. Each fact lowers the weight of similar ones, so that the first few say
+// rank orders findings by their weight. Each finding lowers the weight of similar ones, so that the first few say
 // different things (maximal marginal relevance; Carbonell and Goldstein, SIGIR 1998).
-func rank(facts []*Fact) []*Fact {
-	weigh(facts)
+func rank(findings []*Finding) []*Finding {
+	weigh(findings)
 
-	byWeight := func(a, b *Fact) int { return cmp.Or(cmp.Compare(b.weight, a.weight), cmp.Compare(a.Text, b.Text)) }
-	slices.SortFunc(facts, byWeight)
+	byWeight := func(a, b *Finding) int { return cmp.Or(cmp.Compare(b.weight, a.weight), cmp.Compare(a.Text, b.Text)) }
+	slices.SortFunc(findings, byWeight)
 
-	leading := facts[:min(len(facts), maxDiversified)]
+	leading := findings[:min(len(findings), maxDiversified)]
 
-	quotes := map[*Fact]map[string]bool{}
+	quotes := map[*Finding]map[string]bool{}
 	for _, f := range leading {
 		quotes[f] = words(f.quote)
 	}
 
-	isRepeated := map[*Fact]bool{}
+	isRepeated := map[*Finding]bool{}
 
 	for i := range leading {
 		chosen, rest := leading[i], leading[i+1:]
@@ -83,11 +83,11 @@ func rank(facts []*Fact) []*Fact {
 		slices.SortFunc(rest, byWeight)
 	}
 
-	return facts
+	return findings
 }
 
-// repeatsFailure reports whether f has the log records of the requests that an earlier fact counts.
-func repeatsFailure(f, earlier *Fact) bool {
+// repeatsFailure reports whether f has the log records of the requests that an earlier finding counts.
+func repeatsFailure(f, earlier *Finding) bool {
 	if f.Kind != KindLog || earlier.Kind != KindFailure {
 		return false
 	}
@@ -96,11 +96,11 @@ func repeatsFailure(f, earlier *Fact) bool {
 	return isAccessLog || overlap(f.examples, earlier.examples) >= 0.5
 }
 
-func weigh(facts []*Fact) {
-	involvement := involvementOf(facts)
-	highest := highestHarm(facts)
+func weigh(findings []*Finding) {
+	involvement := involvementOf(findings)
+	highest := highestHarm(findings)
 
-	for _, f := range facts {
+	for _, f := range findings {
 		var related float64
 		for _, e := range f.Entities {
 			related = max(related, involvement[e])
@@ -124,7 +124,7 @@ func weigh(facts []*Fact) {
 	}
 }
 
-func similarityFactor(a, b *Fact) float64 {
+func similarityFactor(a, b *Finding) float64 {
 	switch {
 	case a.Kind != b.Kind:
 		return 1

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/evidence"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/identity"
@@ -105,20 +107,20 @@ func (c *comparison) compareReplicas() {
 	}
 }
 
-// addEvent adds the fact of a result of eventRow, whose time is the end of a window.
+// addEvent adds the finding of a result of eventRow, whose time is the end of a window.
 func (c *comparison) addEvent(a *activity, kind Kind, event Row, weight float64, text string) {
 	window := event.plot.events[0]
 	onset := window - eventtime.Step.Milliseconds()
 
-	fact := &Fact{
+	finding := &Finding{
 		Kind: kind, Text: text + ", " + c.when(onset) + ".", Notable: c.Period.Contains(window), Onset: onset,
 		Entities: []*identity.Entity{a.entity}, Source: Source{Service: a.service}, weight: weight * c.recency(onset), Row: event,
 	}
 	if kind == KindReplica {
-		fact.Symptoms = []Symptom{{Name: Restart, Entity: a.entity, Strength: c.recency(onset)}}
+		finding.facts = []*fact.Fact{{Symptom: fact.Restart, Entity: a.entity.ID(), Strength: c.recency(onset)}}
 	}
 
-	c.add(fact)
+	c.add(finding)
 }
 
 // recency falls from 1 for a time in the period to 0.5 at the start of ChangeLookback.
@@ -239,11 +241,11 @@ func (c *comparison) compareSilence(a *activity, name string) {
 	case len(silent) > 0:
 		c.reportSilence(a, name, silent)
 	case len(lost) > 0:
-		fact := pauseFact(a, name, lost)
-		fact.Text += " Another service lacks the telemetry of that time too, so it may have been lost."
-		fact.weight = weightRepeated
+		finding := pauseFinding(a, name, lost)
+		finding.Text += " Another service lacks the telemetry of that time too, so it may have been lost."
+		finding.weight = weightRepeated
 
-		c.add(fact)
+		c.add(finding)
 	}
 }
 
@@ -267,8 +269,8 @@ func (r *replica) isUnusual(p pause) bool {
 	}
 }
 
-// pauseFact states the pauses of a replica, with the figures of the last one. Its row has the most frequent signal.
-func pauseFact(a *activity, name string, pauses []pause) *Fact {
+// pauseFinding states the pauses of a replica, with the figures of the last one. Its row has the most frequent signal.
+func pauseFinding(a *activity, name string, pauses []pause) *Finding {
 	nouns := map[entity.Signal]string{entity.Traces: "spans", entity.Logs: "logs", entity.Metrics: "metrics"}
 
 	var phrases []string
@@ -284,7 +286,7 @@ func pauseFact(a *activity, name string, pauses []pause) *Fact {
 		tone = ToneFailed
 	}
 
-	return &Fact{
+	return &Finding{
 		Kind: KindReplica, Text: fmt.Sprintf("%s sends no %s.", replicaLabel(a.entity, name), strings.Join(phrases, " and no ")),
 		Entities: []*identity.Entity{a.entity}, Source: Source{Service: a.service}, Onset: last.Start,
 		Figure: Figure{Value: last.Duration().Seconds()}, Baseline: Figure{Value: float64(last.usualMillis) / 1000},
@@ -296,16 +298,16 @@ func pauseFact(a *activity, name string, pauses []pause) *Fact {
 	}
 }
 
-// reportSilence adds the fact for the pauses of a replica that no loss explains.
+// reportSilence adds the finding for the pauses of a replica that no loss explains.
 func (c *comparison) reportSilence(a *activity, name string, pauses []pause) {
 	r, last := a.replicas[name], pauses[len(pauses)-1]
 
-	fact := pauseFact(a, name, pauses)
-	fact.Notable = true
-	fact.weight = weightCount
+	finding := pauseFinding(a, name, pauses)
+	finding.Notable = true
+	finding.weight = weightCount
 
 	if last.signal == entity.Metrics {
-		fact.weight = weightSilence
+		finding.weight = weightSilence
 	}
 
 	secondHalf := summary.Range{Start: last.Start + last.millis()/2, End: last.End}
@@ -313,42 +315,46 @@ func (c *comparison) reportSilence(a *activity, name string, pauses []pause) {
 	var isReplaced, hasActivePeer, hasReportingPeer bool
 
 	for _, peer := range a.replicas {
-		isReplaced = isReplaced || peer != r && peer.lifetime.Start > fact.Onset-restartLookback.Milliseconds()
+		isReplaced = isReplaced || peer != r && peer.lifetime.Start > finding.Onset-restartLookback.Milliseconds()
 		hasActivePeer = hasActivePeer || peer != r && slices.ContainsFunc(peer.windows[entity.Traces], secondHalf.Contains)
 		hasReportingPeer = hasReportingPeer || peer != r && last.signal == entity.Metrics && c.reportsDuring(a, peer, last)
 	}
 
 	switch {
 	case isReplaced:
-		fact.Text += " A new replica has started."
-		fact.Row.Detail = "replaced"
-		fact.Row.Tone = ToneNeutral
-		fact.Notable = false
-		fact.weight = weightRepeated
+		finding.Text += " A new replica has started."
+		finding.Row.Detail = "replaced"
+		finding.Row.Tone = ToneNeutral
+		finding.Notable = false
+		finding.weight = weightRepeated
 	case hasActivePeer:
-		fact.Text += " Another replica still sends spans."
-		fact.weight = weightSilence
+		finding.Text += " Another replica still sends spans."
+		finding.weight = weightSilence
 	case hasReportingPeer:
-		fact.Text += " Another replica still sends metrics."
+		finding.Text += " Another replica still sends metrics."
 	}
 
 	afterGap := summary.Range{Start: last.End, End: c.dataEnd()}
 	if slices.ContainsFunc(r.windows[entity.Traces], afterGap.Contains) {
-		fact.Text += " The pause has ended."
+		finding.Text += " The pause has ended."
 	}
 
 	// A replica sends no spans if nothing calls it, but its metrics would continue.
-	symptom := Symptom{Name: Silence, Entity: a.entity, Strength: factorMinor * fact.weight, MayBeIdle: last.signal == entity.Traces}
-	if fact.weight == weightSilence {
-		symptom.Strength = 1
+	silence := &fact.Fact{Symptom: fact.Silence, Entity: a.entity.ID(), Strength: factorMinor * finding.weight, Onset: evidence.Time(finding.Onset)}
+	silence.Key = keyOf(silence, "", "")
+
+	if finding.weight == weightSilence {
+		silence.Strength = 1
 	}
-	if (hasActivePeer || hasReportingPeer) && fact.Notable {
-		symptom.Confined = a.entity
-		symptom.Replica = name
+	if (hasActivePeer || hasReportingPeer) && finding.Notable {
+		silence.Confined = silence.Entity
+		silence.Replica = name
 	}
 
-	fact.Symptoms = []Symptom{symptom}
-	c.add(fact)
+	c.judgeSilence(silence, a, last.signal)
+
+	finding.facts = []*fact.Fact{silence}
+	c.add(finding)
 }
 
 // reportsDuring reports whether a replica sends its metrics as usual while another replica is overdue.
@@ -374,7 +380,7 @@ func (c *comparison) reportChanges() {
 		}
 
 		if entities := c.entitiesOf(change); len(entities) > 0 || c.inScope == nil {
-			c.add(&Fact{
+			c.add(&Finding{
 				Kind: KindChange, Text: fmt.Sprintf("%s (%s).", strings.TrimSuffix(summary.Shorten(change.Text, maxQuoteBytes), "."), c.when(change.Time)),
 				Notable: c.Period.Contains(change.Time), Entities: entities, Onset: change.Time, weight: weightChange * c.recency(change.Time),
 				Row: changeRow(change, entities),

@@ -25,7 +25,7 @@ const (
 // unknownSignal is the signal of a metric without a known meaning.
 const unknownSignal = "Metric"
 
-// Row is a fact as a row of a table. Its fields are documented in the protobuf message FactRow.
+// Row is a finding as a row of a table. Its fields are documented in the protobuf message FactRow.
 type Row struct {
 	Entity, Signal, Detail string
 	// Quote is not shortened. If IsMessage is true, it is an error or a log line.
@@ -70,8 +70,8 @@ func spanRow(g *group, prefix, suffix string) Row {
 	return r
 }
 
-// failureRow returns the row of a fact with the failed spans of f among all.
-func (c *comparison) failureRow(f *finding, all *group, confined concentration) Row {
+// failureRow returns the row of a finding with the failed spans of f among all.
+func (c *comparison) failureRow(f *errorGroup, all *group, confined concentration) Row {
 	top := f.largest()
 
 	var r Row

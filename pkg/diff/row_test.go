@@ -67,11 +67,11 @@ func TestRowOfTheFirstFact(t *testing.T) {
 			s := newShop()
 			tc.change(s)
 
-			facts, err := Compare(s.input())
+			findings, err := Compare(s.input())
 			require.NoError(t, err)
 
-			facts[0].Row.plot = plot{}
-			assert.Equal(t, tc.want, facts[0].Row)
+			findings[0].Row.plot = plot{}
+			assert.Equal(t, tc.want, findings[0].Row)
 		})
 	}
 }
@@ -85,9 +85,9 @@ func TestLogLineThatOccursOnlyAtTheStartIsAChange(t *testing.T) {
 	line.Slots = 1
 	line.Last = line.First
 
-	facts, err := Compare(in, table)
+	findings, err := Compare(in, table)
 	require.NoError(t, err)
-	assert.Equal(t, ToneChange, facts[0].Row.Tone)
+	assert.Equal(t, ToneChange, findings[0].Row.Tone)
 }
 
 func TestFailedExportsAreNotNotable(t *testing.T) {

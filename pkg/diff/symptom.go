@@ -7,66 +7,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
+	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/summary"
 )
 
-// Symptom is what a fact has measured of one entity, for programs that must not read its text.
-type Symptom struct {
-	// Name is one of the constants below, or the semantics.Class of a metric.
-	Name string
-	// Caller is set if the symptom is in the calls from Caller to Entity. It equals Entity if the calls name no target.
-	Entity, Caller *identity.Entity
-	// Harm is the approximate number of requests that the symptom accounts for. It is 0 for a symptom that counts none.
-	Harm float64
-	// Strength is the clarity of the difference, from 0 to 1.
-	Strength float64
-
-	// FailedSeconds is the mean duration of the spans that fail, or 0 if it is unknown.
-	FailedSeconds float64
-	// IsEarly is true for calls that fail within their usual time, while their callee is not slower than before.
-	IsEarly bool
-	// Text replaces the text of a fact that has several symptoms.
-	Text string
-	// Quote is the error or the log line, and Status its status code.
-	Quote, Status string
-	// Related is a longer message in the same traces, if Quote is short or empty.
-	Related string
-	// Mentions lists the other entities whose addresses are in these messages.
-	Mentions []*identity.Entity
-	// Step is set if one step has the symptom.
-	Step *Step
-	// Version and Replica are set if the symptom is confined to them, while others do the same work. They belong to Confined.
-	Version, Replica string
-	Confined         *identity.Entity
-	// IsSequential is true if those others did not work at the time of the symptom.
-	IsSequential bool
-	// Versions lists the versions of Entity that have a relevant part of the symptom.
-	Versions []string
-	Metric   *Metric
-	// IsState is true if Name is a bad state of the knowledge base.
-	IsState bool
-	// IsSaturated is true if Metric shows that the entity has begun to use all of its CPU.
-	IsSaturated bool
-	// MayBeIdle is true if only the spans of a silent replica have stopped, as they do if it gets no requests.
-	MayBeIdle bool
-}
-
-// Step is a statement, route, job or internal span with its figures in the period.
-type Step struct {
-	Kind string `json:"kind"`
-	Name string `json:"name"`
-	// Harmed is the part of Calls that fails or is slow.
-	Calls  float64 `json:"calls,omitempty"`
-	Harmed float64 `json:"harmed,omitempty"`
-	// Seconds and UsualSeconds are mean self times. They are set if the calls are slow.
-	Seconds      float64 `json:"seconds,omitempty"`
-	UsualSeconds float64 `json:"usualSeconds,omitempty"`
-}
-
 // stepOf returns the step of a row, with the given figures.
-func stepOf(r *row, figures Step) *Step {
+func stepOf(r *row, figures fact.Step) *fact.Step {
 	figures.Name = r.step().title()
 
 	switch {
@@ -83,15 +33,18 @@ func stepOf(r *row, figures Step) *Step {
 	return &figures
 }
 
-// Key returns a text that is the same for this symptom in other periods. It does not reveal the message.
-func (s *Symptom) Key() string {
-	parts := []string{s.Name, s.Entity.ID(), string(summary.AppendTemplate(nil, []byte(cmp.Or(s.Related, s.Quote))))}
+// keyOf returns fact.Fact.Key, given the message or the metric of a fact. Corrections store keys, so they must not change.
+func keyOf(f *fact.Fact, message, metric string) string {
+	// keyBytes makes a key short enough to type.
+	const keyBytes = 4
 
-	if s.Caller != nil {
-		parts = append(parts, s.Caller.ID())
+	parts := []string{string(f.Symptom), f.Entity, string(summary.AppendTemplate(nil, []byte(message)))}
+
+	if f.Caller != "" {
+		parts = append(parts, f.Caller)
 	}
-	if s.Metric != nil {
-		parts = append(parts, s.Metric.Name)
+	if metric != "" {
+		parts = append(parts, metric)
 	}
 
 	hash := sha256.Sum256([]byte(strings.Join(parts, "\x00")))
@@ -99,106 +52,96 @@ func (s *Symptom) Key() string {
 	return hex.EncodeToString(hash[:keyBytes])
 }
 
-// keyBytes makes a key short enough to type.
-const keyBytes = 4
-
-// The names of symptoms. The knowledge base has the same names.
-const (
-	// OwnErrors are errors that begin in the entity.
-	OwnErrors = "own_errors"
-	// FailedCalls are answered with a status code, and Unanswered calls reach no span of a traced callee. CallErrors are all others.
-	FailedCalls = "failed_calls"
-	Unanswered  = "unanswered"
-	CallErrors  = "call_errors"
-	// SelfTime is time outside calls, and Transit is time between the spans of a caller and its callee.
-	SelfTime    = "self_time"
-	Transit     = "transit"
-	CallLatency = "call_latency"
-	PoolWait    = "pool_wait"
-	Unfinished  = "unfinished"
-	Lag         = "lag"
-
-	TrafficUp   = "traffic_up"
-	TrafficDown = "traffic_down"
-	// MoreCalls and NewAddress belong to the entity that makes the calls.
-	MoreCalls  = "more_calls"
-	NewAddress = "new_address"
-
-	ErrorLogs = "error_logs"
-	Silence   = "silence"
-	Restart   = "restart"
-	HeldLocks = "held_locks"
-	// InProgress means that a server handles far more requests or statements at once than usual.
-	InProgress = "in_progress"
-	// Working calls have their usual errors and times.
-	Working = "working"
-)
-
-// MinPoolWaitSeconds separates a wait for a connection from a connection that is refused.
-const MinPoolWaitSeconds = 0.5
+// minPoolWaitSeconds separates a wait for a connection from a connection that is refused.
+const minPoolWaitSeconds = 0.5
 
 // undeliveredStatuses are the codes that a proxy or a client library sets if the server gives no answer.
 var undeliveredStatuses = []string{"502", "503", "504", "UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED"}
 
-// symptomOf returns a symptom of the callee of e, or of its sender if it has none.
-func (e edge) symptomOf(name string) Symptom {
+// factOf returns a fact about the callee of e, or about its sender if it has none.
+func (e edge) factOf(symptom fact.Symptom) *fact.Fact {
 	if e.callee == nil || e.callee == e.sender {
-		return Symptom{Name: name, Entity: e.sender}
+		return &fact.Fact{Symptom: symptom, Entity: e.sender.ID()}
 	}
 
-	return Symptom{Name: name, Entity: e.callee, Caller: e.sender}
+	return &fact.Fact{Symptom: symptom, Entity: e.callee.ID(), Caller: e.sender.ID()}
 }
 
-// failureSymptom returns the symptom of some failed spans, of which r is the largest row.
-func failureSymptom(r *row, meanSeconds float64) Symptom {
+// failureFact returns a fact with the symptom of some failed spans, of which r is the largest row.
+func failureFact(r *row, meanSeconds float64) *fact.Fact {
 	switch {
-	case r.Role == summary.Connect && meanSeconds >= MinPoolWaitSeconds:
-		return Symptom{Name: PoolWait, Entity: r.sender}
+	case r.Role == summary.Connect && meanSeconds >= minPoolWaitSeconds:
+		return &fact.Fact{Symptom: fact.PoolWait, Entity: r.sender.ID()}
 	case r.callee == nil && r.isCall():
-		return Symptom{Name: CallErrors, Entity: r.sender, Caller: r.sender}
+		return &fact.Fact{Symptom: fact.CallErrors, Entity: r.sender.ID(), Caller: r.sender.ID()}
 	case r.callee == nil || r.callee == r.sender:
-		return r.symptomOf(OwnErrors)
+		return r.factOf(fact.OwnErrors)
 	case r.Callee.Service != "":
-		return r.symptomOf(CallErrors)
+		return r.factOf(fact.CallErrors)
 	case r.Status != "" && !slices.Contains(undeliveredStatuses, r.Status):
-		return r.symptomOf(FailedCalls)
+		return r.factOf(fact.FailedCalls)
 	case r.callee.IsTraced, r.Role == summary.Connect:
-		return r.symptomOf(Unanswered)
+		return r.factOf(fact.Unanswered)
 	case r.Status != "":
-		return r.symptomOf(FailedCalls)
+		return r.factOf(fact.FailedCalls)
 	}
 
-	return r.symptomOf(CallErrors)
+	return r.factOf(fact.CallErrors)
 }
 
-// timeSymptom returns the symptom of some slow spans, of which r is the largest row.
-func timeSymptom(r *row) Symptom {
+// timeFact returns a fact with the symptom of some slow spans, of which r is the largest row.
+func timeFact(r *row) *fact.Fact {
 	switch {
 	case r.Role == summary.Connect:
-		return Symptom{Name: PoolWait, Entity: r.sender}
+		return &fact.Fact{Symptom: fact.PoolWait, Entity: r.sender.ID()}
 	case r.callee == nil && r.isCall():
-		return Symptom{Name: CallLatency, Entity: r.sender, Caller: r.sender}
+		return &fact.Fact{Symptom: fact.CallLatency, Entity: r.sender.ID(), Caller: r.sender.ID()}
 	case r.callee == nil || r.callee == r.sender:
-		return r.symptomOf(SelfTime)
+		return r.factOf(fact.SelfTime)
 	case r.Callee.Service != "" && r.Role != summary.Send:
-		return r.symptomOf(Transit)
+		return r.factOf(fact.Transit)
 	}
 
-	return r.symptomOf(CallLatency)
+	return r.factOf(fact.CallLatency)
 }
 
-// locate sets the step, the versions and the concentration of a symptom from its rows of the period.
-func (s *Symptom) locate(harmed []*row, figures Step, c concentration) {
-	if len(groupBy(harmed, (*row).step).keys) == 1 {
-		s.Step = stepOf(harmed[0], figures)
+// assignUnnamedCall gives a caller the harm of its calls that name no target.
+func assignUnnamedCall(f *fact.Fact) {
+	if f.Caller != f.Entity {
+		return
 	}
 
-	s.Confined = c.entity
-	s.Version = c.version
-	s.Replica = c.replica
-	s.IsSequential = c.isSequential
+	f.Caller = ""
 
-	if s.Caller != nil {
+	if f.Symptom == fact.CallLatency {
+		f.Symptom = fact.SelfTime
+	} else if f.Harm > 0 {
+		f.Symptom = fact.OwnErrors
+	}
+}
+
+// assignShortTimeout gives a caller the harm of its calls that time out although their callee is as fast as before.
+func assignShortTimeout(f *fact.Fact, caller, callee string) {
+	f.Symptom = fact.ShortTimeout
+	f.Entity = caller
+	f.Caller = ""
+	f.Callee = callee
+}
+
+// locate sets the step, the versions and the concentration of a fact from its rows of the period.
+func locate(f *fact.Fact, harmed []*row, figures fact.Step, c concentration) {
+	if len(groupBy(harmed, (*row).step).keys) == 1 {
+		f.Step = stepOf(harmed[0], figures)
+	}
+	if c.entity != nil {
+		f.Confined = c.entity.ID()
+	}
+
+	f.Version = c.version
+	f.Replica = c.replica
+	f.IsSequential = c.isSequential
+
+	if f.Caller != "" {
 		return
 	}
 
@@ -207,15 +150,15 @@ func (s *Symptom) locate(harmed []*row, figures Step, c concentration) {
 
 	for version, g := range groupBy(harmed, func(r *row) string { return r.Version }).all {
 		if version != "" && c.version == "" && g.now.Count >= (1-dominantShare)*all.now.Count {
-			s.Versions = append(s.Versions, version)
+			f.Versions = append(f.Versions, version)
 		}
 	}
 
-	slices.Sort(s.Versions)
+	slices.Sort(f.Versions)
 }
 
-// strengthOf returns the strength of a symptom that harms requests.
-func strengthOf(f *Fact) float64 {
+// strengthOf returns the strength of the fact of a finding that harms requests.
+func strengthOf(f *Finding) float64 {
 	strength := saturate(f.harm, 1)
 	if !f.Notable {
 		strength *= factorMinor
@@ -224,30 +167,69 @@ func strengthOf(f *Fact) float64 {
 	return strength
 }
 
-// metricSymptom returns the symptom of a shift.
-func metricSymptom(e *identity.Entity, s shift) Symptom {
-	symptom := Symptom{
-		Name: string(s.Meaning.Class), Entity: e, Metric: s.Metric, Strength: (1 + s.size) / 2 * min(1, 2*relevanceOf(s.Metric, e)),
+// metricSymptoms has the symptom of each class of metrics with a meaning for a fault type.
+var metricSymptoms = map[semantics.Class]fact.Symptom{
+	semantics.Latency: fact.Latency, semantics.Errors: fact.Errors, semantics.Availability: fact.Errors, semantics.Traffic: fact.TrafficUp,
+	semantics.CPU: fact.CPU, semantics.Memory: fact.Memory, semantics.Disk: fact.Disk, semantics.Network: fact.Network,
+	semantics.Pool: fact.PoolWait, semantics.Lag: fact.Lag,
+}
+
+// metricFact returns the fact of a shift, without its series.
+func metricFact(e *identity.Entity, s shift) *fact.Fact {
+	f := &fact.Fact{
+		Entity: e.ID(), Strength: (1 + s.size) / 2 * min(1, 2*relevanceOf(s.Metric, e)), IsGuessed: s.Meaning.Guessed(),
 		Text: "Metrics of " + e.Label + ": " + s.describe(e) + ".",
 	}
+	class := s.Meaning.Class
 
 	switch {
 	case s.state != "":
-		symptom.Name = s.state
-		symptom.Strength = 1
-		symptom.IsState = true
+		f.Symptom = fact.Symptom(s.state)
+		f.Strength = 1
 	case isSaturated(s.Metric, s.level):
-		symptom.Strength = 1
-		symptom.IsSaturated = true
+		f.Strength = 1
 	case s.Meaning.InProgress && s.level > s.usual:
-		symptom.Name = InProgress
+		f.Symptom = fact.InProgress
 	case s.Meaning.Locks:
-		symptom.Name = HeldLocks
+		f.Symptom = fact.HeldLocks
 	case s.Meaning.Failed:
-		symptom.Name = string(semantics.Errors)
+		class = semantics.Errors
 	case s.Meaning.Indirect, !s.isWorse():
-		symptom.Name = string(semantics.Unknown)
+		class = semantics.Unknown
 	}
 
-	return symptom
+	// The key has the class, which is more specific than its symptom.
+	f.Key = keyOf(&fact.Fact{Symptom: cmp.Or(f.Symptom, fact.Symptom(class)), Entity: f.Entity}, "", s.Name)
+
+	isOfCallee := s.Meaning.Client && (class != semantics.Pool || f.Symptom != "")
+	repeatsSpans := e.IsTraced && class == semantics.Traffic
+
+	switch {
+	case f.Symptom == fact.Unreachable, f.Symptom == fact.FailedScrapes: // as silent as an entity that stops sending
+		f.Symptom = fact.Silence
+	case isOfCallee, repeatsSpans && f.Symptom == "":
+		f.Symptom = fact.Metric
+	default:
+		f.Symptom = cmp.Or(f.Symptom, metricSymptoms[class], fact.Metric)
+	}
+
+	return f
+}
+
+// seriesOf returns the points of a metric of an entity, with its credentials masked.
+func seriesOf(id string, m *Metric) *evidence.Series {
+	s := &evidence.Series{
+		Entity: id, Source: evidence.Metrics, Name: m.Name, Unit: m.Unit, Meaning: m.Meaning, Rate: m.IsRate, Values: m.Values,
+		Attributes: map[string]string{},
+	}
+
+	for key, value := range m.Attributes {
+		s.Attributes[key] = redact.Attribute(key, value)
+	}
+
+	for _, t := range m.Times {
+		s.Times = append(s.Times, evidence.Time(t))
+	}
+
+	return s
 }

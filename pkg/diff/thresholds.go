@@ -43,7 +43,7 @@ const (
 	restartLookback = 30 * time.Second
 )
 
-// A fact with the largest harm has the weight 1. These are the weights of the other facts.
+// A finding with the largest harm has the weight 1. These are the weights of the other findings.
 const (
 	weightChange     = 0.9
 	weightSilence    = 0.9
@@ -58,16 +58,16 @@ const (
 	weightUnchanged  = 0.1
 )
 
-// These factors lower the weight of a fact.
+// These factors lower the weight of a finding.
 const (
 	// factorUnrelated applies if none of its entities is harmed.
 	factorUnrelated = 0.6
 	// factorMinor applies if it is not notable.
 	factorMinor = 0.4
-	// factorSameKind applies for each earlier fact of its kind, and factorSameSubject if that also has its entity.
+	// factorSameKind applies for each earlier finding of its kind, and factorSameSubject if that also has its entity.
 	factorSameKind    = 0.85
 	factorSameSubject = 0.5
-	// factorRepeated applies if an earlier fact quotes the same message or counts the same requests.
+	// factorRepeated applies if an earlier finding quotes the same message or counts the same requests.
 	factorRepeated = 0.3
 	// factorOtherRoute applies to the logs of the routes that are not in scope.
 	factorOtherRoute = 0.05

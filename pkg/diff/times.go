@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/summary"
 )
@@ -72,7 +73,7 @@ func (s slowdown) isNotable() bool {
 	return s.harm >= minNotableCount && s.now.Mean() >= minSlowdown*s.usual.Mean() && (isTypical || isLong)
 }
 
-// compareTimes reports added self time. The time of failed spans is a part of their own facts.
+// compareTimes reports added self time. The time of failed spans is a part of their own findings.
 func (c *comparison) compareTimes() {
 	// The self time of a call includes the work of its callee unless that has a span.
 	type site struct {
@@ -96,7 +97,7 @@ func (c *comparison) compareTimes() {
 	}
 }
 
-// compareSteps reports one fact if most spans of an edge are slow, and otherwise its slowest steps. usual applies to
+// compareSteps reports one finding if most spans of an edge are slow, and otherwise its slowest steps. usual applies to
 // the steps that the baseline lacks.
 func (c *comparison) compareSteps(all *group, usual *summary.Counts) {
 	var slowdowns []slowdown
@@ -125,9 +126,9 @@ func (c *comparison) compareSteps(all *group, usual *summary.Counts) {
 	slices.SortStableFunc(slowdowns, func(a, b slowdown) int { return cmp.Compare(b.harm, a.harm) })
 
 	if isGeneral := len(slowdowns) > 1 && 2*whole.slow >= all.now.Count && slowdowns[0].harm < dominantShare*whole.harm; isGeneral {
-		fact := c.timeFact(whole, all.rows[0].step().subject(all.rows))
-		fact.Text += fmt.Sprintf(" %d of %d operations are slower.", len(slowdowns), len(groupBy(all.current(), (*row).step).keys))
-		c.add(fact)
+		finding := c.timeFinding(whole, all.rows[0].step().subject(all.rows))
+		finding.Text += fmt.Sprintf(" %d of %d operations are slower.", len(slowdowns), len(groupBy(all.current(), (*row).step).keys))
+		c.add(finding)
 
 		return
 	}
@@ -137,13 +138,13 @@ func (c *comparison) compareSteps(all *group, usual *summary.Counts) {
 			break
 		}
 
-		fact := c.timeFact(s, s.rows[0].step().description(s.rows))
+		finding := c.timeFinding(s, s.rows[0].step().description(s.rows))
 		if i == 0 {
-			fact.harm = whole.harm
-			fact.Text += formatControl(all, slowdowns)
+			finding.harm = whole.harm
+			finding.Text += formatControl(all, slowdowns)
 		}
 
-		c.add(fact)
+		c.add(finding)
 	}
 }
 
@@ -162,7 +163,7 @@ func formatControl(all *group, slowdowns []slowdown) string {
 	return fmt.Sprintf(" %.0f other calls take %s (before: %s).", others.now.Count, phrase.Seconds(others.now.Mean()), phrase.Seconds(others.before.Mean()))
 }
 
-func (c *comparison) timeFact(s slowdown, subject string) *Fact {
+func (c *comparison) timeFinding(s slowdown, subject string) *Finding {
 	top := s.largest()
 	slowCount := func(r *row) float64 { return countAbove(&r.Counts, s.limit) }
 
@@ -195,28 +196,28 @@ func (c *comparison) timeFact(s slowdown, subject string) *Fact {
 
 	concentration := c.concentration(s.current(), c.spansOf(s.rows).current(), slowCount)
 
-	fact := &Fact{
+	finding := &Finding{
 		Kind: KindTime, Text: text + concentration.sentence,
 		Notable: s.isNotable(), Entities: top.entities(), Onset: s.onset(), Source: s.source(),
 		Figure: Figure{s.now.Mean(), s.now.Count}, Baseline: Figure{s.before.Mean(), s.before.Count}, harm: s.harm, weight: 1,
 	}
 
-	// The time of the failed spans is a part of their own fact.
+	// The time of the failed spans is a part of their own finding.
 	if slices.ContainsFunc(c.spansOf(s.rows).current(), func(r *row) bool { return r.Outcome == summary.Failed }) {
 		measure += "successful "
 	}
 
-	fact.Row = spanRow(s.group, measure, "").withTimes(s.group)
-	fact.Row.Detail = phrase.Join(", ", fact.Row.Detail, concentration.detail)
+	finding.Row = spanRow(s.group, measure, "").withTimes(s.group)
+	finding.Row.Detail = phrase.Join(", ", finding.Row.Detail, concentration.detail)
 
-	symptom := timeSymptom(top)
-	symptom.Harm = s.harm
-	symptom.Strength = strengthOf(fact)
+	counted := timeFact(top)
+	counted.Harm = s.harm
+	counted.Strength = strengthOf(finding)
 
-	figures := Step{Calls: s.now.Count, Harmed: s.slow, Seconds: s.now.Mean(), UsualSeconds: s.before.Mean()}
-	symptom.locate(filter(s.current(), func(r *row) bool { return 2*slowCount(r) >= r.Count }), figures, concentration)
+	figures := fact.Step{Calls: s.now.Count, Harmed: s.slow, Seconds: s.now.Mean(), UsualSeconds: s.before.Mean()}
+	locate(counted, filter(s.current(), func(r *row) bool { return 2*slowCount(r) >= r.Count }), figures, concentration)
 
-	fact.Symptoms = []Symptom{symptom}
+	finding.facts = []*fact.Fact{counted}
 
-	return fact
+	return finding
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/summary"
 )
@@ -29,10 +30,10 @@ func (c *comparison) compareStalls() {
 
 		concentration := c.concentration(g.current(), append(g.current(), spans.current()...), countOf)
 
-		symptom := timeSymptom(g.largest())
-		symptom.Harm = g.now.Count
-		symptom.Strength = saturate(g.now.Count, 1)
-		symptom.locate(g.current(), Step{Calls: g.now.Count, Harmed: g.now.Count, Seconds: g.now.Mean(), UsualSeconds: spans.before.Mean()}, concentration)
+		counted := timeFact(g.largest())
+		counted.Harm = g.now.Count
+		counted.Strength = saturate(g.now.Count, 1)
+		locate(counted, g.current(), fact.Step{Calls: g.now.Count, Harmed: g.now.Count, Seconds: g.now.Mean(), UsualSeconds: spans.before.Mean()}, concentration)
 
 		stalled := spanRow(g, "stalled ", "")
 		stalled.Detail = phrase.Join(", ", stalled.Detail, "for "+phrase.Seconds(g.now.Mean()), concentration.detail)
@@ -40,8 +41,8 @@ func (c *comparison) compareStalls() {
 		stalled.plot.counted = g.rows
 		c.setCounts(&stalled, g.now.Count, g.before.Count)
 
-		c.add(&Fact{
-			Kind: KindUnfinished, Text: text + concentration.sentence, Symptoms: []Symptom{symptom}, Row: stalled,
+		c.add(&Finding{
+			Kind: KindUnfinished, Text: text + concentration.sentence, facts: []*fact.Fact{counted}, Row: stalled,
 			Notable: c.hasBaseline(), Entities: g.rows[0].entities(), Onset: g.onset() - summary.StallTime.Milliseconds(), Source: g.source(),
 			Figure: Figure{Value: g.now.Count}, Baseline: Figure{Value: g.before.Count}, harm: g.now.Count, weight: 1,
 		})
@@ -69,7 +70,7 @@ func (c *comparison) compareUnfinished() {
 	}
 }
 
-// reportUnfinished adds a fact for the open requests of one sender if they are unusual, and reports whether it did. g has their last spans.
+// reportUnfinished adds a finding for the open requests of one sender if they are unusual, and reports whether it did. g has their last spans.
 func (c *comparison) reportUnfinished(g *group, open, before float64) bool {
 	if open < 2 || !isUnusual(open, before*c.scale()) {
 		return false
@@ -93,10 +94,10 @@ func (c *comparison) reportUnfinished(g *group, open, before float64) bool {
 	unfinished := Row{Entity: replicaName(last.sender, onlyReplica(g)), Signal: "Unfinished requests", Tone: ToneSlow, plot: plot{counted: g.rows}}
 	c.setCounts(&unfinished, open, before)
 
-	c.add(&Fact{
+	c.add(&Finding{
 		Kind: KindUnfinished, Text: text, Row: unfinished, Notable: open >= minNotableCount, Entities: entities, Onset: g.onset(), Source: stopped.source(),
-		Symptoms: []Symptom{{Name: Unfinished, Entity: last.sender, Harm: open, Strength: saturate(open, 1)}},
-		Figure:   Figure{Value: open}, Baseline: Figure{Value: before}, harm: open, weight: 1,
+		facts:  []*fact.Fact{{Symptom: fact.Unfinished, Entity: last.sender.ID(), Harm: open, Strength: saturate(open, 1)}},
+		Figure: Figure{Value: open}, Baseline: Figure{Value: before}, harm: open, weight: 1,
 	})
 
 	return true
@@ -121,18 +122,18 @@ func (c *comparison) compareMessages() {
 		}
 
 		consumer := c.table.Sender(consumed.largest().Callee.Service, "")
-		fact := &Fact{
+		finding := &Finding{
 			Kind: KindUnfinished, Notable: excess >= minNotableCount, Entities: edge{s.sender, consumer}.entities(),
-			Symptoms: []Symptom{{Name: Lag, Entity: consumer, Harm: excess, Strength: saturate(excess, 1)}},
-			Onset:    waiting.onset(), Source: waiting.source(), harm: excess, weight: 1,
+			facts: []*fact.Fact{{Symptom: fact.Lag, Entity: consumer.ID(), Harm: excess, Strength: saturate(excess, 1)}},
+			Onset: waiting.onset(), Source: waiting.source(), harm: excess, weight: 1,
 			Figure: Figure{waiting.now.Count, all.now.Count}, Baseline: Figure{waiting.before.Count, all.before.Count},
 		}
-		fact.Text = fmt.Sprintf("%.0f of %.0f %s are not handled by %s within %v.%s",
-			waiting.now.Count, all.now.Count, s.description(all.rows), consumer.Label, summary.StallTime, c.formatBefore(fact.Baseline))
+		finding.Text = fmt.Sprintf("%.0f of %.0f %s are not handled by %s within %v.%s",
+			waiting.now.Count, all.now.Count, s.description(all.rows), consumer.Label, summary.StallTime, c.formatBefore(finding.Baseline))
 
-		fact.Row = Row{Entity: consumer.Label, Signal: "Waiting messages from " + s.sender.Label, Detail: s.title(), Tone: ToneSlow}
-		c.setParts(&fact.Row, waiting, all)
+		finding.Row = Row{Entity: consumer.Label, Signal: "Waiting messages from " + s.sender.Label, Detail: s.title(), Tone: ToneSlow}
+		c.setParts(&finding.Row, waiting, all)
 
-		c.add(fact)
+		c.add(finding)
 	}
 }

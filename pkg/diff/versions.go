@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
@@ -127,7 +128,7 @@ func meanOf(values []float64) float64 {
 	return ratio(sum, float64(len(values)))
 }
 
-// reportMeasuredReplicas adds a fact if the rises of some replicas confine the harm, or show it in several versions.
+// reportMeasuredReplicas adds a finding if the rises of some replicas confine the harm, or show it in several versions.
 func (c *comparison) reportMeasuredReplicas(key requestMetric, rises map[string]float64) {
 	if len(rises) < 2 {
 		return
@@ -150,17 +151,17 @@ func (c *comparison) reportMeasuredReplicas(key requestMetric, rises map[string]
 	slices.Sort(versions)
 	versions = slices.DeleteFunc(slices.Compact(versions), func(version string) bool { return version == "" })
 
-	s := Symptom{Name: string(key.class), Entity: key.entity, Strength: 1}
+	s := &fact.Fact{Symptom: metricSymptoms[key.class], Entity: key.entity.ID(), Strength: 1}
 
 	var place string
 
 	switch {
 	case len(healthyVersions) > 0 && len(versions) == 1 && !slices.Contains(healthyVersions, versions[0]):
-		s.Confined = key.entity
+		s.Confined = s.Entity
 		s.Version = versions[0]
 		place = " only in version " + s.Version + "."
 	case len(healthyVersions) > 0 && len(harmed) == 1:
-		s.Confined = key.entity
+		s.Confined = s.Entity
 		s.Replica = harmed[0]
 		place = " only in replica " + s.Replica + "."
 	case len(versions) > 1:
@@ -170,9 +171,9 @@ func (c *comparison) reportMeasuredReplicas(key requestMetric, rises map[string]
 		return
 	}
 
-	c.add(&Fact{
+	c.add(&Finding{
 		Kind: KindReplica, Text: fmt.Sprintf("The metric %s of %s has risen%s", key.name, key.entity.Label, place),
-		Entities: []*identity.Entity{key.entity}, Symptoms: []Symptom{s},
+		Entities: []*identity.Entity{key.entity}, facts: []*fact.Fact{s},
 		Source: Source{Service: key.entity.ID(), Metric: key.name}, weight: weightMetric,
 		Row: Row{Entity: key.entity.Label, Signal: unknownSignal, Detail: "has risen" + strings.TrimSuffix(place, "."), Quote: key.name},
 	})

@@ -20,6 +20,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/change"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	causeexplain "github.com/triflow/triflow/pkg/cause/explain"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
@@ -33,6 +34,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/explain"
+	"github.com/triflow/triflow/services/diagnosis/internal/query"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -57,7 +59,7 @@ const (
 var services = []string{"cart", "mail"}
 
 // fakeStores runs the alert loop on the requests of two unconnected services of the default tenant, and explains its alerts
-// without further facts.
+// with one charge for each.
 type fakeStores struct {
 	evidencev1.AlertEvidenceServiceClient
 	evidencev1.SeriesEvidenceServiceClient
@@ -147,13 +149,19 @@ func (*fakeStores) ReadSummary(context.Context, *evidencev1.ReadSummaryRequest, 
 }
 
 func (*fakeStores) Explain(_ context.Context, req explain.Request) (*explain.Result, error) {
-	i := causeexplain.Incident{Group: req.Group, Others: req.Others, Time: evidence.Time(req.Time), Impact: req.Impact}
-	a := &causeexplain.Arguments{Incident: i, Examples: req.Model.Examples, Outcomes: req.Model.Outcomes}
+	i := query.Incident{Group: req.Group, Others: req.Others, Time: evidence.Time(req.Time)}
+	a := &causeexplain.Arguments{Story: i.Story(req.Impact), Examples: req.Model.Examples, Outcomes: req.Model.Outcomes}
 	a.Comparison.Baseline = []evidence.Range{minutes(0, 1)}
+
+	for _, slow := range req.Group {
+		a.Comparison.Facts = append(a.Comparison.Facts, &fact.Fact{
+			Source: fact.Charges, Symptom: fact.SelfTime, Entity: slow.OwnerID, Harm: slow.Total.Harmed, Strength: 1, Text: "Requests are slow.",
+		})
+	}
 
 	scene := sceneOf(i.Fault())
 
-	return &explain.Result{Diagnosis: causeexplain.Explain(&a.Incident, &a.Comparison, scene, req.Model), Scene: scene, Arguments: a}, nil
+	return &explain.Result{Diagnosis: causeexplain.Explain(a.Story, &a.Comparison, scene, req.Model), Scene: scene, Arguments: a}, nil
 }
 
 func (*fakeStores) Edits(context.Context, evidence.Range) ([]evidence.Edit, error) { return nil, nil }

@@ -11,7 +11,6 @@ import (
 	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/test/eval/rca"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 )
 
@@ -94,13 +93,13 @@ func (r recording) pageOfEdit(dir string) ([]page, error) {
 }
 
 // newPage computes the features of the facts in a bundle.
-func (r recording) newPage(fault string, b *rca.Bundle, accepts func(id string) bool) page {
+func (r recording) newPage(fault string, b *bundle, accepts func(id string) bool) page {
 	p := page{Application: r.application, Fault: fault, WithoutTraces: r.withoutTraces, Truth: []string{}}
 	if b.Arguments == nil {
 		return p
 	}
 
-	facts := explain.Explain(&b.Arguments.Incident, &b.Arguments.Comparison, b.Scene, cause.Model{}).Facts
+	facts := explain.Explain(b.Arguments.Story, &b.Arguments.Comparison, b.Scene, cause.Model{}).Facts
 	p.Candidates = rounded(cause.Scores(facts, cause.Model{}))
 
 	for _, id := range slices.Sorted(maps.Keys(p.Candidates)) {

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/triflow/triflow/test/eval/rca"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 	"github.com/triflow/triflow/test/harness/replay"
@@ -170,13 +169,4 @@ func readJSON(path string, value any) error {
 	}
 
 	return json.Unmarshal(text, value)
-}
-
-func readBundle(path string) (*rca.Bundle, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-
-	return rca.DecodeBundle(data)
 }

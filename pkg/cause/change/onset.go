@@ -7,7 +7,7 @@ import (
 	"gonum.org/v1/gonum/stat"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
-	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/kube"
 )
 
@@ -106,7 +106,7 @@ func (a *analysis) stepOfDelay() evidence.Time {
 		return a.onset
 	}
 
-	latency := delay.Series
+	latency := &delay.Series
 	step := changePoint(latency, fault)
 
 	// The window before the step may have both levels.
@@ -119,19 +119,15 @@ func (a *analysis) stepOfDelay() evidence.Time {
 	return step
 }
 
-// largestDelay returns the fact with the largest delay that is charged to the cause, or nil. Its series is a latency.
-func (a *analysis) largestDelay() (delay *fact.Fact) {
-	var most float64
-
-	for _, f := range a.diagnosis.Facts.Facts {
-		isLatency := f.Series != nil && f.Series.Signal == evidence.Latency
-
-		if f.Source == fact.Ledger && f.Entity == a.cause.Entity && isLatency && f.Harm > most {
-			delay = f
-			most = f.Harm
+// largestDelay returns the chart of the largest delay of traced requests that arises in the cause, or nil.
+func (a *analysis) largestDelay() *result.Chart {
+	for n, chart := range a.diagnosis.Charts {
+		if chart.Owner == a.cause.Entity && chart.Series.Signal == evidence.Latency && chart.Series.Source == evidence.Spans {
+			return &a.diagnosis.Charts[n]
 		}
 	}
-	return delay
+
+	return nil
 }
 
 // changePoint returns the most likely time within a fault at which a latency rose. That is the minimum of the cumulative deviation

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
-	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/result"
 )
 
@@ -33,7 +32,8 @@ func TestOnlyAMinorSlowdownHasALaterStep(t *testing.T) {
 
 		a := analysis{cause: result.Cause{Entity: "db"}, onset: onset}
 		a.diagnosis.Window.Fault = evidence.Range{Start: onset, End: end}
-		a.diagnosis.Facts.Facts = []*fact.Fact{{Source: fact.Ledger, Entity: "db", Harm: 1, UsualSeconds: 0.1, Series: latency}}
+		latency.Source = evidence.Spans
+		a.diagnosis.Charts = []result.Chart{{Owner: "db", UsualSeconds: 0.1, Series: *latency}}
 
 		assert.Equal(t, want, a.stepOfDelay(), firstSeconds)
 	}

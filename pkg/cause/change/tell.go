@@ -160,7 +160,7 @@ func (a *analysis) isInCallGraph() bool {
 		}
 	}
 
-	if slices.ContainsFunc(a.diagnosis.Facts.Facts, func(f *fact.Fact) bool { return f.Source == fact.Ledger && f.Entity == id }) {
+	if slices.ContainsFunc(a.diagnosis.Facts.Facts, func(f *fact.Fact) bool { return f.Source == fact.Charges && f.Entity == id }) {
 		return true
 	}
 	return len(a.cause.Path) < 2 || a.hasFailedLookups() || a.problem != nil && a.problem.Object.Kind == "Node"

@@ -9,7 +9,6 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
-	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 )
@@ -26,7 +25,8 @@ const (
 // Entry is an operation at which requests enter the system.
 type Entry struct {
 	// Entity is an ID, and Operation a span name.
-	Entity, Operation string
+	Entity    string `json:"entity"`
+	Operation string `json:"operation,omitempty"`
 }
 
 // Name returns the service and the operation of e for display.
@@ -38,21 +38,35 @@ func (e Entry) Name() string {
 	return entity.ServiceName(e.Entity) + " (" + e.Operation + ")"
 }
 
+// Kind is a type of harm. Its values are those of the alerts.
+type Kind string
+
+// The kinds of harm that a trace shows.
+const (
+	Failed   Kind = "failed"
+	Rejected Kind = "rejected"
+	// Degraded requests report success although one of their calls fails.
+	Degraded Kind = "degraded"
+	Slow     Kind = "slow"
+)
+
 // Harm is one kind of harm to the requests of an entry.
 type Harm struct {
-	Entry  Entry
-	Kind   detect.Kind
-	Window evidence.Window
+	Entry  Entry           `json:"entry"`
+	Kind   Kind            `json:"kind"`
+	Window evidence.Window `json:"-"`
 	// Harmed is a part of Requests. AddedSeconds is the time that they have taken beyond the usual time.
-	Requests, Harmed, AddedSeconds float64
+	Requests     float64 `json:"requests"`
+	Harmed       float64 `json:"harmed"`
+	AddedSeconds float64 `json:"addedSeconds,omitempty"`
 }
 
-// outcomes has the kinds of harm that a trace shows, each with the predicate of a harmed request.
-var outcomes = map[detect.Kind]string{
-	detect.Failed:   "failed",
-	detect.Degraded: "had a failed call or step",
-	detect.Rejected: "were rejected",
-	detect.Slow:     "were slow",
+// outcomes has the predicate of a harmed request for each kind.
+var outcomes = map[Kind]string{
+	Failed:   "failed",
+	Degraded: "had a failed call or step",
+	Rejected: "were rejected",
+	Slow:     "were slow",
 }
 
 // Explain returns d with the cohort and the flag change of its first cause, given its worst harm and the owners that are

@@ -11,12 +11,11 @@ import (
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
-	"github.com/triflow/triflow/pkg/detect"
 )
 
 // trial returns one of a mix of failures and delays. In a third of them, only every fifth unharmed request is stored.
 func trial(n int) scenario {
-	sc := scenario{seed: uint64(n), kind: []detect.Kind{detect.Failed, detect.Slow}[n%2]}
+	sc := scenario{seed: uint64(n), kind: []Kind{Failed, Slow}[n%2]}
 	if n%3 == 0 {
 		sc.requests = 1000
 		sc.successWeight = 5
@@ -83,7 +82,7 @@ func TestCohortExplainsRelatedAttributes(t *testing.T) {
 			c.setResource("cloud.availability_zone", node/2)
 			c.setResource("host.id", node)
 			c.setResource("k8s.node.name", node)
-			c.harmIf(isFaulty(node), detect.Failed)
+			c.harmIf(isFaulty(node), Failed)
 		}}.diagnose()
 
 		assert.Equal(t, want, cohortOf(d))
@@ -96,12 +95,12 @@ func TestCohortsOfSeveralOrOptionalValuesAreFound(t *testing.T) {
 			customer := c.IntN(6)
 			c.set("customer.id", customer)
 			c.set("tier", customer/3)
-			c.harmIf(customer < 2, detect.Failed)
+			c.harmIf(customer < 2, Failed)
 		},
 		"coupon=XMAS": func(c *call) {
 			if c.chance(0.2) {
 				c.set("coupon", "XMAS")
-				c.harmIf(true, detect.Failed)
+				c.harmIf(true, Failed)
 			}
 		},
 		"workspace=retrying": func(c *call) {
@@ -111,7 +110,7 @@ func TestCohortsOfSeveralOrOptionalValuesAreFound(t *testing.T) {
 			}
 
 			c.set("workspace", workspace)
-			c.harmIf(workspace == "retrying", detect.Failed)
+			c.harmIf(workspace == "retrying", Failed)
 		},
 	} {
 		assert.Equal(t, want, cohortOf(scenario{fill: fill}.diagnose()))
@@ -119,22 +118,22 @@ func TestCohortsOfSeveralOrOptionalValuesAreFound(t *testing.T) {
 }
 
 func TestMissingControlsAreReported(t *testing.T) {
-	d := scenario{successWeight: 1e9, fill: func(c *call) { c.harmIf(c.chance(0.2), detect.Failed) }}.diagnose()
+	d := scenario{successWeight: 1e9, fill: func(c *call) { c.harmIf(c.chance(0.2), Failed) }}.diagnose()
 	assert.Regexp(t, `^Too few traces .* 0 of other requests`, d.Causes[0].NoCohortReason)
 }
 
 func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 	for name, sc := range map[string]scenario{
 		"set by the failure": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), detect.Failed)
+			c.harmIf(c.chance(0.3), Failed)
 			c.set("committed", c.failsIn == "")
 		}},
 		"more frequent because of the failure": {requests: 1000, fill: func(c *call) {
-			c.harmIf(c.chance(0.4), detect.Failed)
+			c.harmIf(c.chance(0.4), Failed)
 			c.set("cache.hit", c.failsIn == "" && c.chance(0.5))
 		}},
 		"placeholder for a failed lookup": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), detect.Failed)
+			c.harmIf(c.chance(0.3), Failed)
 
 			if c.failsIn != "" {
 				c.set("customer.id", "unknown")
@@ -143,7 +142,7 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 			}
 		}},
 		"recorded by the error handler": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), detect.Failed)
+			c.harmIf(c.chance(0.3), Failed)
 
 			if c.failsIn != "" {
 				c.set("client.version", "2")
@@ -151,14 +150,14 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		}},
 		"masked in harmed requests": {fill: func(c *call) {
 			isMasked := c.chance(0.25)
-			c.harmIf(isMasked, detect.Failed)
+			c.harmIf(isMasked, Failed)
 
 			if !isMasked {
 				c.set("user.name", "ann")
 			}
 		}},
 		"only in harmed requests": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), detect.Failed)
+			c.harmIf(c.chance(0.3), Failed)
 
 			if c.failsIn != "" {
 				c.setResource("k8s.pod.name", fmt.Sprint("error-page-", c.chance(0.9)))
@@ -167,18 +166,18 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		"pod that is replaced when the fault ends": {fill: func(c *call) {
 			isReplaced := c.time > end.Add(-100*time.Second)
 			c.setResource("k8s.pod.name", isReplaced)
-			c.harmIf(!isReplaced, detect.Failed)
+			c.harmIf(!isReplaced, Failed)
 		}},
 		"customer that always fails": {fill: func(c *call) {
 			customer := c.IntN(5)
 			c.set("customer.id", customer)
-			c.harmIf(c.chance(0.03), detect.Failed)
+			c.harmIf(c.chance(0.03), Failed)
 
 			if customer == 0 {
 				c.failsIn = "orders"
 			}
 		}},
-		"slowest customer while all slow down": {kind: detect.Slow, fill: func(c *call) {
+		"slowest customer while all slow down": {kind: Slow, fill: func(c *call) {
 			customer := c.IntN(5)
 			c.set("customer.id", customer)
 
@@ -192,7 +191,7 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		"cohort of another owner": {fill: func(c *call) {
 			customer := c.IntN(3)
 			c.set("customer.id", customer)
-			c.harmIf(c.chance(0.05), detect.Failed)
+			c.harmIf(c.chance(0.05), Failed)
 
 			if customer == 0 && c.inFault() {
 				c.failsIn = "web"
@@ -201,7 +200,7 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		"hashed value": {fill: func(c *call) {
 			customer := c.IntN(5)
 			c.set("customer.id", strings.Repeat(fmt.Sprint("a", customer), 32))
-			c.harmIf(customer == 0, detect.Failed)
+			c.harmIf(customer == 0, Failed)
 		}},
 	} {
 		assert.Empty(t, cohortOf(sc.diagnose()), name)
@@ -212,7 +211,7 @@ func TestCountsAreWeighted(t *testing.T) {
 	sc := scenario{requests: 4000, successWeight: 10, fill: func(c *call) {
 		customer := c.IntN(4)
 		c.set("customer.id", customer)
-		c.harmIf(customer == 0 && c.chance(0.3), detect.Failed)
+		c.harmIf(customer == 0 && c.chance(0.3), Failed)
 	}}
 
 	cause := sc.diagnose().Causes[0]
@@ -250,9 +249,9 @@ func TestFlagVariantThatBeganWithTheHarmIsImplicated(t *testing.T) {
 				c.set(evidence.FlagPrefix+"tax", isOn)
 
 				if want.isUnrelated {
-					c.harmIf(c.chance(0.5), detect.Failed)
+					c.harmIf(c.chance(0.5), Failed)
 				} else {
-					c.harmIf(isOn, detect.Failed)
+					c.harmIf(isOn, Failed)
 				}
 			}}.diagnose()
 

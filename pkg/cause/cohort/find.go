@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/trace/contrast"
@@ -350,7 +349,7 @@ func (s *sample) isConfined(before, during *partition) bool {
 	if !isNew || cohortExcess < minCoverage*(cohortExcess+otherExcess) {
 		return false
 	}
-	if s.harm.Kind != detect.Slow {
+	if s.harm.Kind != Slow {
 		return true
 	}
 

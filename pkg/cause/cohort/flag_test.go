@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
-	"github.com/triflow/triflow/pkg/detect"
 )
 
 const taxFlag = evidence.FlagPrefix + "tax"
@@ -16,7 +15,7 @@ const taxFlag = evidence.FlagPrefix + "tax"
 func TestVariantThatWorkedBeforeTheFaultIsNotImplicated(t *testing.T) {
 	d := scenario{fill: func(c *call) {
 		c.set(taxFlag, c.time > onset.Add(-12*time.Second))
-		c.harmIf(c.chance(0.6), detect.Failed)
+		c.harmIf(c.chance(0.6), Failed)
 	}}.diagnose()
 
 	require.Len(t, d.Changes, 1)
@@ -32,15 +31,15 @@ func TestFlagThatTheBaselineNeverEvaluated(t *testing.T) {
 		"partial rollout": {isImplicated: true, inFault: func(c *call) {
 			isOn := c.chance(0.3)
 			c.set(taxFlag, isOn)
-			c.harmIf(isOn, detect.Failed)
+			c.harmIf(isOn, Failed)
 		}},
 		"full rollout": {isImplicated: true, inFault: func(c *call) {
 			c.set(taxFlag, true)
-			c.harmIf(c.chance(0.6), detect.Failed)
+			c.harmIf(c.chance(0.6), Failed)
 		}},
 		"flag of the error handler": {inFault: func(c *call) {
 			if c.chance(0.6) {
-				c.harmIf(true, detect.Failed)
+				c.harmIf(true, Failed)
 				c.set(taxFlag, true)
 			}
 		}},

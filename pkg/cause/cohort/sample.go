@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
-	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
@@ -186,22 +185,22 @@ func isRejected(s *evidence.Span) bool { return !s.Failed && s.Error != "" }
 
 // isComparable reports whether r either has the given kind of harm or succeeded. A request that ended for
 // another reason does not show whether the fault would have harmed it.
-func isComparable(r *request, kind detect.Kind) bool {
+func isComparable(r *request, kind Kind) bool {
 	switch entry := r.spans[0]; {
 	case entry.Failed:
-		return kind == detect.Failed && r.hasOwnerError
+		return kind == Failed && r.hasOwnerError
 	case isRejected(entry):
-		return kind == detect.Rejected && r.hasOwnerError
+		return kind == Rejected && r.hasOwnerError
 	}
 	return true
 }
 
 // isHarmed reports whether a comparable request has the given kind of harm. It is slow above limit.
-func isHarmed(r *request, kind detect.Kind, limit time.Duration) bool {
+func isHarmed(r *request, kind Kind, limit time.Duration) bool {
 	switch kind {
-	case detect.Slow:
+	case Slow:
 		return r.charged > limit
-	case detect.Degraded:
+	case Degraded:
 		return r.hasOwnerError
 	default:
 		return r.spans[0].Failed || isRejected(r.spans[0])

@@ -11,7 +11,6 @@ import (
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
-	"github.com/triflow/triflow/pkg/detect"
 )
 
 const (
@@ -44,10 +43,10 @@ func (c *call) setResource(key string, value any) {
 }
 
 // harmIf fails or delays the call if it is in the fault and isHarmed is true.
-func (c *call) harmIf(isHarmed bool, kind detect.Kind) {
+func (c *call) harmIf(isHarmed bool, kind Kind) {
 	switch {
 	case !isHarmed || !c.inFault():
-	case kind == detect.Slow:
+	case kind == Slow:
 		c.duration += 10 * usualTime
 	default:
 		c.failsIn = "orders"
@@ -73,7 +72,7 @@ func (c *call) addIrrelevant() {
 // scenario describes the requests of a simulation.
 type scenario struct {
 	seed uint64
-	kind detect.Kind
+	kind Kind
 	// requests is the number in the baseline, and also in the fault. The default is 400.
 	requests int
 	// successWeight is the inverse of the probability that an unharmed request is stored. The default is 1.
@@ -86,7 +85,7 @@ func (sc scenario) diagnose() result.Diagnosis {
 	entry := cohort.Entry{Entity: "web", Operation: "GET /"}
 	requests := cmp.Or(sc.requests, 400)
 	h := cohort.Harm{
-		Entry: entry, Kind: cmp.Or(sc.kind, detect.Failed), Requests: float64(requests),
+		Entry: entry, Kind: cmp.Or(sc.kind, Failed), Requests: float64(requests),
 		Window: evidence.Window{Fault: evidence.Range{Start: onset, End: end}, Baseline: []evidence.Range{{End: onset}}},
 	}
 

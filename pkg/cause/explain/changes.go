@@ -30,11 +30,14 @@ type assessedChange struct {
 	fact *fact.Fact
 }
 
-// AddChanges assesses the changes near a fault, and adds a fact for each that coincides with its start. An ongoing fault must
-// extend to the end of the scene, whereas lastHarm is the time of its latest harm. precision is the uncertainty of its start.
-// The other facts must have been added.
-func (c *Case) AddChanges(fault evidence.Range, lastHarm evidence.Time, precision time.Duration) {
-	for _, next := range c.Scene.Changes {
+// addChanges assesses the changes near the fault, and adds a fact for each that coincides with its start. The other facts must
+// have been added.
+func (c *inquiry) addChanges() {
+	lastHarm := c.Fault.End
+	fault := evidence.Range{Start: c.Fault.Start, End: max(lastHarm, c.OngoingUntil)}
+	precision := c.onsetPrecision()
+
+	for _, next := range c.scene.Changes {
 		if next.Time > fault.End {
 			continue
 		}
@@ -71,6 +74,19 @@ func (c *Case) AddChanges(fault evidence.Range, lastHarm evidence.Time, precisio
 	}
 }
 
+// onsetPrecision returns the uncertainty of the start of the fault. Only spans show that start to the window, and only an alert
+// has searched for it.
+func (c *inquiry) onsetPrecision() time.Duration {
+	switch {
+	case len(c.Affected) == 0:
+		return c.Fault.Duration()
+	case slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool { return f.IsTracedHarm() && !f.IsMinor }), c.hasCharges():
+		return 2 * evidence.Resolution
+	}
+
+	return evidence.Smoothing
+}
+
 func changeFact(c evidence.Change, assessment string, strength float64) *fact.Fact {
 	f := &fact.Fact{Source: fact.Change, Symptom: fact.NewConfig, Entity: c.Entity, Strength: strength, Text: assessment, Onset: c.Time}
 
@@ -97,14 +113,14 @@ func faultyDeployBefore(earlier []assessedChange, next evidence.Change) *assesse
 
 // continuesOn reports whether there was harm after a deploy had replaced a faulty version. It is false if that deploy may
 // be a rollback.
-func (c *Case) continuesOn(next evidence.Change, first *assessedChange, lastHarm evidence.Time) bool {
+func (c *inquiry) continuesOn(next evidence.Change, first *assessedChange, lastHarm evidence.Time) bool {
 	if first.Previous == "" || next.Version == first.Previous {
 		return false
 	}
 
 	var replaced evidence.Time
 
-	for _, i := range InstancesOf(c.Scene, next.Entity) {
+	for _, i := range instancesOf(c.scene, next.Entity) {
 		if i.Version == first.fact.Version {
 			replaced = max(replaced, i.Seen.End, next.Time)
 		}
@@ -114,7 +130,7 @@ func (c *Case) continuesOn(next evidence.Change, first *assessedChange, lastHarm
 }
 
 // assess relates a change to the harm in a period. The strength is 0 unless the change may have caused the harm.
-func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evidence.Time, precision time.Duration) (assessment string, strength float64) {
+func (c *inquiry) assess(next evidence.Change, fault evidence.Range, lastHarm evidence.Time, precision time.Duration) (assessment string, strength float64) {
 	name := entity.ServiceName(next.Entity)
 	delay := fault.Start.Sub(next.Time).Round(time.Second)
 
@@ -141,7 +157,7 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 		return fmt.Sprintf("The fault began %s before this change.", -delay), 0
 	case delay > maxChangeDelay+precision:
 		return fmt.Sprintf("The fault did not begin until %s after this change.", delay), 0
-	case c.Measured[next.Entity] && !isHarmed:
+	case c.measured[next.Entity] && !isHarmed:
 		return "The metrics of the requests to " + name + " show no fault.", 0
 	case next.Kind == evidence.Deploy && slices.Contains(c.Blamed, Version{Entity: next.Entity, Name: next.Previous}):
 		return fmt.Sprintf("This deploy replaced version %s of %s, which has caused another incident.", next.Previous, name), 0
@@ -159,7 +175,7 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 	}
 
 	timing := fmt.Sprintf("The fault began within %s of %s", max(delay.Abs(), evidence.Resolution), subject)
-	if len(c.OnPath) > 0 && !c.OnPath[next.Entity] {
+	if len(c.onPath) > 0 && !c.onPath[next.Entity] {
 		return timing + ", but no span of the affected operations leads there.", offPathStrength
 	}
 
@@ -167,8 +183,8 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 }
 
 // isRollback reports whether a change is a deploy that restores the version before an earlier deploy.
-func (c *Case) isRollback(next evidence.Change) bool {
-	return slices.ContainsFunc(c.Scene.Changes, func(earlier evidence.Change) bool {
+func (c *inquiry) isRollback(next evidence.Change) bool {
+	return slices.ContainsFunc(c.scene.Changes, func(earlier evidence.Change) bool {
 		isOfService := earlier.Kind == evidence.Deploy && next.Kind == evidence.Deploy && earlier.Entity == next.Entity
 		return isOfService && earlier.Time < next.Time && next.Version != "" && earlier.Previous == next.Version
 	})
@@ -184,7 +200,7 @@ const (
 )
 
 // compareVersions tells whether only the version of a deploy has the harm.
-func (c *Case) compareVersions(deploy evidence.Change, fault evidence.Range) versionOutcome {
+func (c *inquiry) compareVersions(deploy evidence.Change, fault evidence.Range) versionOutcome {
 	harms := slices.DeleteFunc(slices.Clone(c.Facts), func(f *fact.Fact) bool { return f.Harm == 0 || !f.IsClear() })
 
 	for _, f := range harms {
@@ -196,7 +212,7 @@ func (c *Case) compareVersions(deploy evidence.Change, fault evidence.Range) ver
 		}
 	}
 
-	for _, i := range InstancesOf(c.Scene, deploy.Entity) {
+	for _, i := range instancesOf(c.scene, deploy.Entity) {
 		if i.Version != deploy.Version {
 			continue
 		}
@@ -214,18 +230,18 @@ func (c *Case) compareVersions(deploy evidence.Change, fault evidence.Range) ver
 }
 
 // endsWithRollbackOf reports whether a deploy was undone during a fault, and the harm has not outlasted that for long.
-func (c *Case) endsWithRollbackOf(deploy evidence.Change, fault evidence.Range, lastHarm evidence.Time) bool {
-	return slices.ContainsFunc(c.Scene.Changes, func(later evidence.Change) bool {
+func (c *inquiry) endsWithRollbackOf(deploy evidence.Change, fault evidence.Range, lastHarm evidence.Time) bool {
+	return slices.ContainsFunc(c.scene.Changes, func(later evidence.Change) bool {
 		isRollback := later.Kind == evidence.Deploy && later.Entity == deploy.Entity && later.Version == deploy.Previous
 		return isRollback && later.Time > max(deploy.Time, fault.Start) && lastHarm.Sub(later.Time) <= evidence.Smoothing
 	})
 }
 
 // outlastsRollbackOf reports whether there was harm long after a deploy had been undone and its last replica had stopped.
-func (c *Case) outlastsRollbackOf(deploy evidence.Change, lastHarm evidence.Time) bool {
+func (c *inquiry) outlastsRollbackOf(deploy evidence.Change, lastHarm evidence.Time) bool {
 	var undone evidence.Time
 
-	for _, later := range c.Scene.Changes {
+	for _, later := range c.scene.Changes {
 		if later.Kind == evidence.Deploy && later.Entity == deploy.Entity && later.Time > deploy.Time && later.Version == deploy.Previous {
 			undone = later.Time
 		}
@@ -233,7 +249,7 @@ func (c *Case) outlastsRollbackOf(deploy evidence.Change, lastHarm evidence.Time
 
 	stopped := undone
 
-	for _, i := range InstancesOf(c.Scene, deploy.Entity) {
+	for _, i := range instancesOf(c.scene, deploy.Entity) {
 		if i.Version == deploy.Version {
 			stopped = max(stopped, i.Seen.End)
 		}
@@ -244,15 +260,15 @@ func (c *Case) outlastsRollbackOf(deploy evidence.Change, lastHarm evidence.Time
 
 // hasRecoveredWith reports whether the version of a deploy served requests long after the end of the harm, without
 // a further change of its service.
-func (c *Case) hasRecoveredWith(deploy evidence.Change, end evidence.Time) bool {
-	for _, later := range c.Scene.Changes {
+func (c *inquiry) hasRecoveredWith(deploy evidence.Change, end evidence.Time) bool {
+	for _, later := range c.scene.Changes {
 		isOfRollout := later.Kind == evidence.Deploy && later.Version == deploy.Version
 		if later.Entity == deploy.Entity && later.Time > deploy.Time && !isOfRollout {
 			return false
 		}
 	}
 
-	return deploy.Version != "" && slices.ContainsFunc(InstancesOf(c.Scene, deploy.Entity), func(i evidence.Instance) bool {
+	return deploy.Version != "" && slices.ContainsFunc(instancesOf(c.scene, deploy.Entity), func(i evidence.Instance) bool {
 		return i.Version == deploy.Version && i.Seen.End.Sub(end) >= minHealthyTime
 	})
 }

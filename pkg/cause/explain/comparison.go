@@ -1,10 +1,8 @@
 package explain
 
 import (
-	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/cause"
@@ -14,7 +12,6 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
-	"github.com/triflow/triflow/pkg/security/redact"
 )
 
 // Query selects a period and a scope of package diff.
@@ -25,12 +22,13 @@ type Query struct {
 	Routes   []string `json:"routes,omitempty"`
 	// IncludesSystem is as in diff.Scope.
 	IncludesSystem bool `json:"includesSystem,omitempty"`
-}
-
-// Equal reports whether two queries select the same facts.
-func (q Query) Equal(other Query) bool {
-	hasSameScope := slices.Equal(q.Services, other.Services) && slices.Equal(q.Routes, other.Routes) && q.IncludesSystem == other.IncludesSystem
-	return q.Period == other.Period && hasSameScope
+	// Affected and Explained are as in diff.Input.
+	Affected  []string `json:"affected,omitempty"`
+	Explained []string `json:"explained,omitempty"`
+	// IsChronic is true if the harm has no healthy time to compare with.
+	IsChronic bool `json:"isChronic,omitempty"`
+	// Conditions is not stored, because the result has their facts.
+	Conditions []diff.Condition `json:"-"`
 }
 
 // Comparison is the result of package diff for a query. Its entities are those of the identity table. It is immutable.
@@ -65,13 +63,13 @@ type Alias struct {
 	Caller string `json:"caller,omitempty"`
 }
 
-// minFactPeriod is the shortest time that is compared with a baseline.
-const minFactPeriod = 30 * time.Second
+// MinFactPeriod is the shortest time that is compared with a baseline.
+const MinFactPeriod = 30 * time.Second
 
 // FactPeriod returns the part of a fault whose facts are ranked. After its first minute, that part grows in a few steps,
 // so that a source can keep its answers.
 func FactPeriod(fault evidence.Range) evidence.Range {
-	length := min(max(fault.Duration(), minFactPeriod), time.Minute)
+	length := min(max(fault.Duration(), MinFactPeriod), time.Minute)
 
 	for _, step := range []time.Duration{90 * time.Second, 2 * time.Minute, 3 * time.Minute, 5 * time.Minute} {
 		if step <= fault.Duration() {
@@ -82,12 +80,10 @@ func FactPeriod(fault evidence.Range) evidence.Range {
 	return evidence.Range{Start: fault.Start, End: fault.Start.Add(length)}
 }
 
-// maxRanked limits the facts of a comparison that are ranked. The most important ones come first.
-const maxRanked = 200
-
-// NewComparison converts the result of diff.Compare, and masks its credentials.
-func NewComparison(q Query, in *diff.Input, facts []*diff.Fact, table *identity.Table) *Comparison {
-	out := &Comparison{Query: q, Aliases: storeAliases(in, table), Instances: instancesByReplica(in)}
+// NewComparison returns the comparison with a result of diff.Facts.
+func NewComparison(q Query, in *diff.Input, facts []*fact.Fact, table *identity.Table) *Comparison {
+	out := &Comparison{Query: q, Aliases: storeAliases(in, table), Instances: in.Instances()}
+	out.Facts = facts
 	out.Entities = map[string]cause.Entity{}
 
 	for _, e := range table.Entities() {
@@ -105,22 +101,10 @@ func NewComparison(q Query, in *diff.Input, facts []*diff.Fact, table *identity.
 	}
 
 	addSenders(out, in, table)
+	addMeasuredCalls(out, in.Metrics)
 
 	for _, r := range in.Baseline {
 		out.Baseline = append(out.Baseline, evidence.Range{Start: evidence.Time(r.Start), End: evidence.Time(r.End)})
-	}
-
-	// Without a baseline, usual errors would count as harm.
-	if len(in.Baseline) == 0 {
-		return out
-	}
-
-	for n, f := range facts {
-		for i := range f.Symptoms {
-			if n < maxRanked || f.Kind == diff.KindUnchanged {
-				out.Facts = append(out.Facts, toRanked(f, &f.Symptoms[i], out.Instances))
-			}
-		}
 	}
 
 	return out
@@ -141,6 +125,16 @@ func addSenders(out *Comparison, in *diff.Input, table *identity.Table) {
 	for _, m := range in.Metrics {
 		if class := m.Meaning.Class; !m.Meaning.Client && (class == semantics.Latency || class == semantics.Errors || m.Meaning.HasOutcome) {
 			out.Measured[table.Sender(m.Service, m.Replica).ID()] = true
+		}
+	}
+}
+
+// addMeasuredCalls adds the dependencies of the entities without spans.
+func addMeasuredCalls(out *Comparison, metrics []diff.Metric) {
+	for _, m := range metrics {
+		if e := out.Entities[m.Entity]; m.Peer != "" && !e.IsTraced && !slices.Contains(e.Dependencies, m.Peer) {
+			e.Dependencies = append(e.Dependencies, m.Peer)
+			out.Entities[m.Entity] = e
 		}
 	}
 }
@@ -166,121 +160,4 @@ func storeAliases(in *diff.Input, table *identity.Table) (aliases []Alias) {
 	}
 
 	return aliases
-}
-
-// instancesByReplica returns the latest instance ID of each replica. Plans and changes refer to instances.
-func instancesByReplica(in *diff.Input) map[string]string {
-	instances, latest := map[string]string{}, map[string]int64{}
-
-	for _, s := range in.Senders {
-		if replica := s.Replica(); len(s.Windows) > 0 && s.Instance != "" && slices.Max(s.Windows) > latest[replica] {
-			instances[replica] = s.Instance
-			latest[replica] = slices.Max(s.Windows)
-		}
-	}
-
-	return instances
-}
-
-func toRanked(f *diff.Fact, s *diff.Symptom, instances map[string]string) *fact.Fact {
-	out := &fact.Fact{
-		Source: fact.Spans, Symptom: fact.Symptom(s.Name), Entity: s.Entity.ID(), Caller: idOf(s.Caller), Key: s.Key(),
-		Harm: max(0, s.Harm), Strength: min(max(0, s.Strength), 1), Onset: evidence.Time(f.Onset), FailedSeconds: s.FailedSeconds,
-		Text: redact.Telemetry(cmp.Or(s.Text, f.Text)), Quote: redact.Telemetry(quoteOf(s)),
-		Confined: idOf(s.Confined), Version: s.Version, Versions: s.Versions, IsSequential: s.IsSequential,
-		Size: diff.Size(f.Kind, f.Figure, f.Baseline), IsMinor: !f.Notable, IsEarly: s.IsEarly, MayBeIdle: s.MayBeIdle,
-	}
-
-	if s.Step != nil {
-		out.Step = new(*s.Step)
-		out.Step.Name = redact.Telemetry(s.Step.Name)
-	}
-	if s.Replica != "" {
-		out.Replica = cmp.Or(instances[s.Replica], s.Replica)
-	}
-	if len(f.Source.Traces) > 0 {
-		out.TraceID = f.Source.Traces[0].String()
-	}
-
-	for _, e := range s.Mentions {
-		out.Mentions = append(out.Mentions, e.ID())
-	}
-
-	switch f.Kind {
-	case diff.KindLog:
-		out.Source = fact.Logs
-	case diff.KindReplica:
-		out.Source = fact.Metrics
-	case diff.KindMetric:
-		out.Source = fact.Metrics
-		out.Series = toSeries(out.Entity, s.Metric)
-		out.Symptom = metricSymptom(s)
-		out.IsGuessed = s.Metric.Meaning.Guessed()
-		out.IsSaturated = s.IsSaturated
-	}
-
-	return out
-}
-
-// quoteOf prefers the related message of a symptom, unless that lacks the reason that its own message gives.
-func quoteOf(s *diff.Symptom) string {
-	givesReason := fact.Specificity(s.Quote) == fact.ReasonText && strings.Contains(s.Quote, " ")
-	if s.Related == "" || givesReason && !strings.Contains(s.Related, s.Quote) {
-		return s.Quote
-	}
-
-	return s.Related
-}
-
-// idOf returns "" for nil.
-func idOf(e *identity.Entity) string {
-	if e == nil {
-		return ""
-	}
-
-	return e.ID()
-}
-
-// metricSymptoms has the symptom of each class of metrics with a meaning for a fault type.
-var metricSymptoms = map[string]fact.Symptom{
-	string(semantics.Latency): fact.Latency, string(semantics.Errors): fact.Errors, string(semantics.Availability): fact.Errors,
-	string(semantics.Traffic): fact.TrafficUp, string(semantics.CPU): fact.CPU, string(semantics.Memory): fact.Memory,
-	string(semantics.Disk): fact.Disk, string(semantics.Network): fact.Network, string(semantics.Pool): fact.PoolWait,
-	string(semantics.Lag): fact.Lag, diff.HeldLocks: diff.HeldLocks, diff.InProgress: diff.InProgress,
-}
-
-func metricSymptom(s *diff.Symptom) fact.Symptom {
-	// An entity that does not answer its exporter is as silent as one that stops sending.
-	if state := fact.Symptom(s.Name); s.IsState && (state == fact.Unreachable || state == fact.FailedScrapes) {
-		return fact.Silence
-	}
-
-	isOfCallee := s.Metric.Meaning.Client && s.Name != string(semantics.Pool)
-	repeatsSpans := s.Entity.IsTraced && s.Name == string(semantics.Traffic)
-
-	if isOfCallee || repeatsSpans {
-		return fact.Metric
-	}
-	if s.IsState {
-		return fact.Symptom(s.Name)
-	}
-
-	return cmp.Or(metricSymptoms[s.Name], fact.Metric)
-}
-
-func toSeries(id string, m *diff.Metric) *evidence.Series {
-	s := &evidence.Series{
-		Entity: id, Source: evidence.Metrics, Name: m.Name, Unit: m.Unit, Meaning: m.Meaning, Rate: m.IsRate, Values: m.Values,
-		Attributes: map[string]string{},
-	}
-
-	for key, value := range m.Attributes {
-		s.Attributes[key] = redact.Attribute(key, value)
-	}
-
-	for _, t := range m.Times {
-		s.Times = append(s.Times, evidence.Time(t))
-	}
-
-	return s
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 )
 
-// IsOf returns a function that selects the spans of the own work of an entity, and of the calls to it.
-func IsOf(id string) func(*evidence.Span) bool {
+// isOf returns a function that selects the spans of the own work of an entity, and of the calls to it.
+func isOf(id string) func(*evidence.Span) bool {
 	return func(span *evidence.Span) bool { return span.Peer == id || span.Entity == id && span.Peer == "" }
 }
 
-// AllTraces returns the traces of a scene.
-func AllTraces(s *evidence.Snapshot) []*evidence.Trace {
+// allTraces returns the traces of a scene.
+func allTraces(s *evidence.Snapshot) []*evidence.Trace {
 	traces := make([]*evidence.Trace, len(s.Traces))
 	for i := range s.Traces {
 		traces[i] = &s.Traces[i]
@@ -23,9 +23,9 @@ func AllTraces(s *evidence.Snapshot) []*evidence.Trace {
 	return traces
 }
 
-// ExampleOf returns a sampled span in r with the most frequent error among the spans that match, or nil. Within a trace,
+// exampleOf returns a sampled span in r with the most frequent error among the spans that match, or nil. Within a trace,
 // it prefers the error that says most. traces is sorted by start.
-func ExampleOf(traces []*evidence.Trace, r evidence.Range, matches func(*evidence.Span) bool) (*evidence.Trace, *evidence.Span) {
+func exampleOf(traces []*evidence.Trace, r evidence.Range, matches func(*evidence.Span) bool) (*evidence.Trace, *evidence.Span) {
 	type example struct {
 		trace *evidence.Trace
 		span  *evidence.Span

@@ -34,53 +34,13 @@ const (
 
 // teller turns a ranking into a diagnosis.
 type teller struct {
-	*Case
-	Story
-	base *knowledge.Base
+	*inquiry
+	window evidence.Window
 }
 
-// Story is the part of a diagnosis that does not depend on its cause.
-type Story struct {
-	Window evidence.Window
-	// Harmed is the worst harmed entity, and Impact states its harm. Both may be empty.
-	Harmed, Impact string
-	// Party answers who is harmed. It defaults to the callers of Harmed.
-	Party string
-}
-
-// Diagnose ranks the facts of c. The entity previous, which may be empty, stays first while it is tied with the most probable
-// candidate. The result has no causes if no fact speaks for any entity.
-func (c *Case) Diagnose(story Story, m cause.Model, previous string) result.Diagnosis {
-	candidates := cause.Rank(c.Input, m)
-
-	for n, candidate := range candidates {
-		if candidate.Entity == previous && candidates[0].Probability < tiedOdds*candidate.Probability {
-			candidates = slices.Concat(candidates[n:n+1], candidates[:n], candidates[n+1:])
-			break
-		}
-	}
-
-	return c.tell(candidates, story, m)
-}
-
-// WithoutCause returns a diagnosis that only lists the changes of c.
-func (c *Case) WithoutCause(w evidence.Window) result.Diagnosis {
-	return result.Diagnosis{Window: w, Verdict: result.Inconclusive, Changes: reportChanges(c.changes, nil)}
-}
-
-func (c *Case) tell(candidates []cause.Candidate, story Story, m cause.Model) result.Diagnosis {
-	if len(candidates) == 0 {
-		return c.WithoutCause(story.Window)
-	}
-
-	t := teller{Case: c, Story: story, base: cmp.Or(m.Knowledge, knowledge.Default())}
-
-	return t.diagnosis(candidates)
-}
-
-// diagnosis returns the diagnosis of some candidates, of which there is at least one.
-func (t *teller) diagnosis(candidates []cause.Candidate) result.Diagnosis {
-	d := result.Diagnosis{Window: t.Window, Facts: t.Input, Changes: reportChanges(t.changes, candidates[0].TriggerFact)}
+// withCauses returns d with the causes of some candidates, of which there is at least one.
+func (t *teller) withCauses(d result.Diagnosis, candidates []cause.Candidate) result.Diagnosis {
+	d.Changes = reportChanges(t.changes, candidates[0].TriggerFact)
 
 	odds := math.Inf(1)
 	if len(candidates) > 1 {
@@ -134,7 +94,7 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 
 	facts := t.evidenceOf(c)
 	for _, f := range facts {
-		out.Evidence = append(out.Evidence, *f)
+		out.Evidence = append(out.Evidence, t.withChart(f))
 	}
 
 	harm := t.leadingHarm(c)
@@ -164,7 +124,7 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 		}
 	}
 
-	if _, span := ExampleOf(AllTraces(t.Scene), t.Window.Fault, IsOf(c.Entity)); span != nil && out.ErrorText != "" {
+	if _, span := exampleOf(allTraces(t.scene), t.window.Fault, isOf(c.Entity)); span != nil && out.ErrorText != "" {
 		out.Frame = span.Frame
 	}
 
@@ -186,10 +146,25 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 	return out
 }
 
+// withChart returns a copy of a fact for a report. A harm that no metric has measured gets the chart of its owner.
+func (t *teller) withChart(f *fact.Fact) fact.Fact {
+	shown := *f
+
+	for n, chart := range t.Charts {
+		isSameHarm := chart.Owner == f.Entity && f.IsDelay() == (chart.Series.Signal == evidence.Latency)
+
+		if isSameHarm && f.Harm > 0 && shown.Series == nil && (f.Source == fact.Charges || !t.hasCharges()) {
+			shown.Series = &t.Charts[n].Series
+		}
+	}
+
+	return shown
+}
+
 // evidenceOf returns the facts that define the fault type of a candidate, and then its most important ones.
 func (t *teller) evidenceOf(c *cause.Candidate) (distinct []*fact.Fact) {
 	// An action needs the share of the calls that fail, which only the charges have.
-	charges := slices.DeleteFunc(slices.Clone(c.Facts), func(f *fact.Fact) bool { return f.Source != fact.Ledger })
+	charges := slices.DeleteFunc(slices.Clone(c.Facts), func(f *fact.Fact) bool { return f.Source != fact.Charges })
 
 	if harm := t.leadingHarm(c); len(charges) == 0 && harm.Caller == c.Entity {
 		charges = append(charges, harm)
@@ -281,7 +256,7 @@ func (t *teller) hotspotOf(c *cause.Candidate) *result.Hotspot {
 func (t *teller) sourceOf(added *fact.Fact) *result.Hotspot {
 	var tried []string
 
-	for _, trace := range t.Scene.Traces {
+	for _, trace := range t.scene.Traces {
 		at := slices.IndexFunc(trace.Spans, func(s evidence.Span) bool { return s.Parent < 0 && s.Entity == added.Entity })
 		if at < 0 || slices.Contains(tried, trace.Spans[at].Name) {
 			continue
@@ -293,7 +268,7 @@ func (t *teller) sourceOf(added *fact.Fact) *result.Hotspot {
 		if added.Step != nil && entry.Operation != added.Step.Name {
 			continue
 		}
-		if source := cohort.FindSource(t.Scene, entry, t.Window); source != nil {
+		if source := cohort.FindSource(t.scene, entry, t.window); source != nil {
 			return &result.Hotspot{Kind: result.SourceHotspot, Name: source.Key + "=" + source.Value, Description: source.Statement}
 		}
 	}
@@ -358,7 +333,7 @@ func (t *teller) whyChain(c *cause.Candidate, harm *fact.Fact, facts []*fact.Fac
 		for _, f := range choices {
 			if f != nil && f.Text != "" && !used[f.Text] {
 				used[f.Text] = true
-				steps = append(steps, result.Step{Question: question, Answer: answer, Entity: f.Entity, Evidence: *f})
+				steps = append(steps, result.Step{Question: question, Answer: answer, Entity: f.Entity, Evidence: t.withChart(f)})
 
 				return
 			}

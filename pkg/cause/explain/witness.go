@@ -18,7 +18,7 @@ func (t *teller) addWitnesses(out *result.Cause, c *cause.Candidate) {
 	}
 
 	// The causal graph alone is no witness, because its edges rest on the facts of the other witnesses.
-	isCharged := slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool { return f.Source == fact.Ledger && f.Entity == c.Entity })
+	isCharged := slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool { return f.Source == fact.Charges && f.Entity == c.Entity })
 
 	if isCharged && c.Share >= minChargedShare {
 		add(result.ChargeWitness, out.HarmShare)

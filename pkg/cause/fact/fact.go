@@ -1,28 +1,27 @@
-// Package fact defines what the detectors and package diff pass to the ranking, and what a diagnosis shows as its evidence.
+// Package fact defines what package diff counts, what the ranking reads, and what a diagnosis shows as its evidence.
 package fact
 
 import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
-	"github.com/triflow/triflow/pkg/diff"
 )
 
-// Source is the part of Triflow that has counted a fact.
+// Source is the kind of telemetry in which a fact was counted.
 type Source string
 
 // The sources.
 const (
-	// Ledger facts are the charges of the harmed requests.
-	Ledger Source = "ledger"
-	// Detector facts are the alerts that no charge shows, such as those of request metrics.
-	Detector Source = "detector"
-	// Spans, Logs and Metrics facts come from package diff. Metrics includes the senders that stop or restart.
+	// Charges facts count the harmed requests by the work in which they wait or fail. Spans facts count that work itself.
+	Charges Source = "charges"
 	Spans   Source = "spans"
 	Logs    Source = "logs"
+	// Metrics includes the senders that stop or restart.
 	Metrics Source = "metrics"
 	// State facts are bad states, such as a crash loop.
 	State Source = "state"
+	// History facts need a longer past than a baseline has, as a daily job that has not run does.
+	History Source = "history"
 	// Change facts are deploys and changes of configuration.
 	Change Source = "change"
 	// Correction facts say what a user has stated. Their symptom is a fault type.
@@ -41,7 +40,7 @@ const (
 	minHangSeconds = 5
 )
 
-// Fact is one symptom of one entity. Entities are identified by their IDs.
+// Fact is one symptom of one entity. Entities are identified by their IDs. A fact is immutable once it has been counted.
 type Fact struct {
 	Source  Source  `json:"source"`
 	Symptom Symptom `json:"symptom"`
@@ -50,18 +49,16 @@ type Fact struct {
 	Caller string `json:"caller,omitempty"`
 	// Callee is set for the symptom ShortTimeout.
 	Callee string `json:"callee,omitempty"`
+	// Entry is set for a charge. It is the service at which the harmed requests enter the system.
+	Entry string `json:"entry,omitempty"`
 	// Harm is the amount of harm that the fact accounts for, or 0. Only the amounts of one source are comparable.
 	Harm float64 `json:"harm,omitempty"`
 	// Strength is the clarity of the symptom, from 0 to 1.
 	Strength float64 `json:"strength"`
 	// FailedSeconds is the mean duration of the work that fails, or 0 if it is unknown.
 	FailedSeconds float64 `json:"failedSeconds,omitempty"`
-	// UsualSeconds is the mean duration of the work of an alert without the fault, or 0 if it is unknown.
-	UsualSeconds float64 `json:"usualSeconds,omitempty"`
 	// IsJob is true if no caller waits for the harmed work.
 	IsJob bool `json:"isJob,omitempty"`
-	// IsEarly is true for calls that fail within their usual time, while their target is not slower than before.
-	IsEarly bool `json:"isEarly,omitempty"`
 	// Text states the fact with its figures.
 	Text string `json:"text"`
 	// Key is the same for this fact in other incidents. It may be empty.
@@ -74,7 +71,7 @@ type Fact struct {
 	Quote    string   `json:"quote,omitempty"`
 	Mentions []string `json:"mentions,omitempty"`
 	// Step is set if one statement, route, job or span has the symptom.
-	Step *diff.Step `json:"step,omitempty"`
+	Step *Step `json:"step,omitempty"`
 	// Confined is an entity of which only Version or Replica has the symptom, while others do the same work.
 	Confined string `json:"confined,omitempty"`
 	Version  string `json:"version,omitempty"`
@@ -85,10 +82,6 @@ type Fact struct {
 	Versions []string `json:"versions,omitempty"`
 	// IsGuessed is true if the symptom rests on a metric whose meaning was inferred from its name.
 	IsGuessed bool `json:"isGuessed,omitempty"`
-	// IsSaturated is true if a metric shows that Entity uses all of its CPU.
-	IsSaturated bool `json:"isSaturated,omitempty"`
-	// MayBeIdle is as in diff.Symptom.
-	MayBeIdle bool `json:"mayBeIdle,omitempty"`
 	// Node is set for the symptom OneNode.
 	Node string `json:"node,omitempty"`
 
@@ -100,11 +93,25 @@ type Fact struct {
 	TraceID      string           `json:"traceId,omitempty"`
 }
 
+// Step is a statement, route, job or internal span with its figures in the period.
+type Step struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	// Harmed is the part of Calls that fails or is slow.
+	Calls  float64 `json:"calls,omitempty"`
+	Harmed float64 `json:"harmed,omitempty"`
+	// Seconds and UsualSeconds are mean self times. They are set if the calls are slow.
+	Seconds      float64 `json:"seconds,omitempty"`
+	UsualSeconds float64 `json:"usualSeconds,omitempty"`
+}
+
+// IsTracedHarm reports whether f clearly counts requests that spans show to be harmed.
+func (f *Fact) IsTracedHarm() bool {
+	return f.Harm > 0 && f.IsClear() && (f.Source == Charges || f.Source == Spans)
+}
+
 // IsClear reports whether the symptom of f is present.
 func (f *Fact) IsClear() bool { return f.Strength >= clearStrength }
-
-// IsAlert reports whether an alert has counted f.
-func (f *Fact) IsAlert() bool { return f.Harm > 0 && f.Source != Spans }
 
 // IsWait reports whether the entity of f may only wait for another one: it has no span that shows otherwise, or that span fails
 // only after a long time. Otherwise the harm begins in the entity, or in work of it that has no spans.

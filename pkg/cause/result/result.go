@@ -51,6 +51,16 @@ type Diagnosis struct {
 	Changes []Change
 	// Facts is the input of the ranking.
 	Facts cause.Input `json:"-"`
+	// Charts is sorted by descending harm.
+	Charts []Chart `json:"-"`
+}
+
+// Chart shows the failed share or the mean duration of the requests whose harm arises in one entity.
+type Chart struct {
+	Owner  string          `json:"owner"`
+	Series evidence.Series `json:"series"`
+	// UsualSeconds is the mean duration without the fault, or 0 if it is unknown.
+	UsualSeconds float64 `json:"usualSeconds,omitempty"`
 }
 
 // Unconfirmed returns d with circumstantial causes, and so with the verdict Likely at most.
@@ -152,7 +162,7 @@ type ObjectField struct {
 
 // Hotspot is the statement, route, job or internal span that has most of the harm, or the source of added load.
 type Hotspot struct {
-	// Kind is a value of diff.Step.Kind, or SourceHotspot.
+	// Kind is a value of fact.Step.Kind, or SourceHotspot.
 	Kind, Name string
 	// Description names it in one sentence.
 	Description string

@@ -8,9 +8,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/triflow/triflow/pkg/cause"
-	"github.com/triflow/triflow/pkg/cause/explain"
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/test/eval/rca/client"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
 	"github.com/triflow/triflow/test/eval/rca/grade"
@@ -19,12 +16,6 @@ import (
 
 // maxDiagnosed is the longest case that is also diagnosed on demand.
 const maxDiagnosed = 72 * time.Hour
-
-// Methods other than the incidents. The ablation adds one for each of cause.Features.
-const (
-	onDemand   = "on demand"
-	allMethods = "all methods"
-)
 
 type setResult struct {
 	dataset.Set
@@ -35,8 +26,8 @@ type caseResult struct {
 	grade.Result
 	pages    grade.Pages
 	duration time.Duration
-	// byMethod holds the outcomes of the other methods.
-	byMethod map[string][]grade.Outcome
+	// onDemand holds the outcomes of a diagnosis of the time of each fault.
+	onDemand []grade.Outcome
 }
 
 // Run returns the report for the recordings of the testbed and, unless dataDir is empty, the
@@ -81,7 +72,7 @@ func runSet(ctx context.Context, runner replay.Runner, set dataset.Set) ([]caseR
 	return results, err
 }
 
-// run grades the incidents that the telemetry alone opens, their pages, and the other methods.
+// run grades the incidents that the telemetry alone opens, their pages, and the diagnoses on demand.
 func (r *caseResult) run(server *replay.Server, set dataset.Set, c dataset.Case) error {
 	data, err := c.Load()
 	if err != nil {
@@ -100,53 +91,14 @@ func (r *caseResult) run(server *replay.Server, set dataset.Set, c dataset.Case)
 		return nil
 	}
 
-	return r.diagnose(server, incidents)
-}
-
-// diagnose runs the other methods for each fault.
-func (r *caseResult) diagnose(server *replay.Server, incidents []grade.Incident) (err error) {
-	r.byMethod = make(map[string][]grade.Outcome)
-
 	for _, o := range r.Outcomes {
-		answers := map[string][]grade.Cause{}
-
-		if o.Incident >= 0 {
-			if answers, err = ablate(server, incidents[o.Incident].ID); err != nil {
-				return err
-			}
-		}
-
-		if answers[onDemand], err = client.Diagnose(server, o.Fault.Start, o.Fault.End); err != nil {
+		causes, err := client.Diagnose(server, o.Fault.Start, o.Fault.End)
+		if err != nil {
 			return err
 		}
 
-		for _, method := range append(cause.Features(), allMethods, onDemand) {
-			r.byMethod[method] = append(r.byMethod[method], grade.Outcome{Fault: o.Fault, Causes: answers[method]})
-		}
+		r.onDemand = append(r.onDemand, grade.Outcome{Fault: o.Fault, Causes: causes})
 	}
 
 	return nil
-}
-
-// ablate repeats the latest explanation of an incident. It returns the causes by omitted feature, and the causes of allMethods.
-func ablate(server *replay.Server, incidentID string) (map[string][]grade.Cause, error) {
-	data, err := client.Bundle(server, incidentID)
-	if err != nil {
-		return nil, err
-	}
-
-	answers := map[string][]grade.Cause{}
-
-	b, err := DecodeBundle(data)
-	if err != nil || b.Arguments == nil {
-		return answers, err
-	}
-
-	for _, omitted := range append(cause.Features(), allMethods) {
-		for _, c := range explain.Explain(&b.Arguments.Incident, &b.Arguments.Comparison, b.Scene, cause.Model{Disabled: omitted}).Causes {
-			answers[omitted] = append(answers[omitted], grade.Cause{Service: entity.ServiceName(c.Entity), Kind: string(c.Kind), Confidence: c.Confidence})
-		}
-	}
-
-	return answers, nil
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 )
 
@@ -31,8 +30,7 @@ traces and logs before the case. The later tables exclude them.`
 
 func report(sets []setResult) string {
 	main := slices.DeleteFunc(slices.Clone(sets), func(s setResult) bool { return s.Variant })
-	return pagesTable(sets) + incidentsTable(sets) + kindsTable(main) + toldTable(main) + calibrationTable(main) + ablationTable(main) +
-		wrongPagesTable(main) + wrongTable(main)
+	return pagesTable(sets) + incidentsTable(sets) + kindsTable(main) + toldTable(main) + calibrationTable(main) + wrongPagesTable(main) + wrongTable(main)
 }
 
 func pagesTable(sets []setResult) string {
@@ -103,7 +101,7 @@ func toldTable(sets []setResult) string {
 	t := newTable("With the fault time given",
 		"First entity right. Only one of two simultaneous faults can be first.", "Set", "Faults", "On-demand diagnosis")
 	for _, s := range sets {
-		n := totalsOf(onDemand, s)
+		n := onDemandTotals(s)
 		t.row(s.Name, n.Faults, share(n.First, n.Faults))
 	}
 	return t.String()
@@ -130,28 +128,6 @@ func calibrationTable(sets []setResult) string {
 		}
 		t.row(bin.name, n.Faults, n.MeanConfidence(), share(n.First, n.Faults), share(n.Exact, n.Faults), n.Brier())
 	}
-	return t.String()
-}
-
-func ablationTable(sets []setResult) string {
-	header := []any{"Omitted feature", "Brier", "All sets"}
-	for _, s := range sets {
-		header = append(header, s.Name)
-	}
-
-	t := newTable("Ablation", "Faults whose first candidate is the right entity in the latest explanation of their incident.", header...)
-
-	for _, omitted := range append([]string{allMethods}, cause.Features()...) {
-		all := totalsOf(omitted, sets...)
-
-		cells := []any{strings.Replace(omitted, allMethods, "none", 1), fmt.Sprintf("%.3f", all.Brier()), all.First}
-		for _, s := range sets {
-			cells = append(cells, totalsOf(omitted, s).First)
-		}
-
-		t.row(cells...)
-	}
-
 	return t.String()
 }
 
@@ -216,12 +192,11 @@ func outcomes(sets ...setResult) (all []grade.Outcome) {
 	return all
 }
 
-func totalsOf(method string, sets ...setResult) (n grade.Totals) {
-	for _, s := range sets {
-		for _, r := range s.results {
-			n.Add(r.byMethod[method]...)
-		}
+func onDemandTotals(s setResult) (n grade.Totals) {
+	for _, r := range s.results {
+		n.Add(r.onDemand...)
 	}
+
 	return n
 }
 

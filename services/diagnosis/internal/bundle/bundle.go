@@ -3,7 +3,6 @@ package bundle
 
 import (
 	"bytes"
-	"encoding/gob"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -38,15 +37,16 @@ type parameters struct {
 	// Records is nil up to format 9.
 	Records   [][]byte         `json:"records"`
 	Knowledge []knowledge.File `json:"knowledge,omitempty"`
-	// Arguments is a gob stream.
-	Arguments []byte `json:"arguments,omitempty"`
+	// Arguments is absent from the bundles of the first release, whose key "arguments" has the input of another ranking. Their
+	// incidents keep the recorded causes.
+	Arguments *explain.Arguments `json:"explanation,omitempty"`
 
 	earlierParameters
 }
 
 // Encode returns the file of a bundle.
 func (b *Bundle) Encode() (_ []byte, err error) {
-	p := parameters{Records: [][]byte{}, Knowledge: b.Knowledge}
+	p := parameters{Records: [][]byte{}, Knowledge: b.Knowledge, Arguments: b.Arguments}
 
 	for _, r := range b.Records {
 		encoded, err := proto.Marshal(&diagnosisv1.IncidentRecord{Incident: r.GetIncident(), Operations: r.GetOperations(), Resources: r.GetResources()})
@@ -55,15 +55,6 @@ func (b *Bundle) Encode() (_ []byte, err error) {
 		}
 
 		p.Records = append(p.Records, encoded)
-	}
-
-	if b.Arguments != nil {
-		var encoded bytes.Buffer
-		if err := gob.NewEncoder(&encoded).Encode(b.Arguments); err != nil {
-			return nil, fmt.Errorf("encode alerts and facts: %w", err)
-		}
-
-		p.Arguments = encoded.Bytes()
 	}
 
 	s := *b.Scene
@@ -120,12 +111,8 @@ func (b *Bundle) decodeParameters() error {
 		b.Records = append(b.Records, record)
 	}
 
-	if len(p.Arguments) == 0 {
+	if b.Arguments = p.Arguments; b.Arguments == nil {
 		return nil
-	}
-
-	if err := gob.NewDecoder(bytes.NewReader(p.Arguments)).Decode(&b.Arguments); err != nil {
-		return fmt.Errorf("alerts and facts: %w", err)
 	}
 
 	return b.Arguments.Validate()
@@ -139,7 +126,7 @@ func (b *Bundle) Diagnose(base *knowledge.Base) ([]*diagnosisv1.IncidentRecord, 
 	}
 
 	if a := b.Arguments; a != nil && len(b.Records) == 1 {
-		d := explain.Explain(&a.Incident, &a.Comparison, b.Scene, cause.Model{Knowledge: base, Examples: a.Examples, Outcomes: a.Outcomes})
+		d := explain.Explain(a.Story, &a.Comparison, b.Scene, cause.Model{Knowledge: base, Examples: a.Examples, Outcomes: a.Outcomes})
 
 		if len(d.Causes) > 0 {
 			report.SetDiagnosis(b.Records[0], b.Scene, d)

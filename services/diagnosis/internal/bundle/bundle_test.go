@@ -6,10 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/explain"
-	"github.com/triflow/triflow/pkg/incident"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -26,11 +24,10 @@ func TestBundleKeepsIncidentWithoutItsAlertState(t *testing.T) {
 	require.Nil(t, b.Records[0].GetGroup(), "the stored alerts are not masked")
 }
 
-func TestMaskCoversTheAlerts(t *testing.T) {
-	a := &alert.Alert{Statement: "login failed: password=hunter2", Parts: []alert.Part{{}}}
-	a.Parts[0].Text = "dial postgres://app:hunter2@db/shop"
+func TestMaskCoversTheStory(t *testing.T) {
+	story := explain.Story{Title: "login failed: password=hunter2", Impact: "dial postgres://app:hunter2@db/shop"}
 
-	b := &Bundle{Scene: &evidence.Snapshot{}, Arguments: &explain.Arguments{Incident: explain.Incident{Group: incident.Group{a}}}}
+	b := &Bundle{Scene: &evidence.Snapshot{}, Arguments: &explain.Arguments{Story: story}}
 	b.Mask()
 
 	data, err := b.Encode()
@@ -39,17 +36,18 @@ func TestMaskCoversTheAlerts(t *testing.T) {
 	decoded, err := Decode(data)
 	require.NoError(t, err)
 
-	masked := decoded.Arguments.Incident.Group[0]
-	require.Contains(t, masked.Statement, "login failed")
-	require.NotContains(t, masked.Statement+masked.Parts[0].Text, "hunter2")
+	masked := decoded.Arguments.Story
+	require.Contains(t, masked.Title, "login failed")
+	require.NotContains(t, masked.Title+masked.Impact, "hunter2")
 }
 
 func TestInvalidParametersAreRejected(t *testing.T) {
 	for parameters, want := range map[string]string{
-		`[`:                                  "parameters",
-		`{"records":[""]}`:                   "an incident is empty",
-		`{"records":[],"arguments":"AAAA"}`:  "alerts and facts",
-		`{"facts":[{"facts":[{"harm":1}]}]}`: "has no entity",
+		`[`:                "parameters",
+		`{"records":[""]}`: "an incident is empty",
+		`{"records":[],"explanation":{"comparison":{"facts":[null]}}}`:                 "has no entity",
+		`{"records":[],"explanation":{"story":{"charts":[{"series":{"times":[1]}}]}}}`: "chart 0",
+		`{"facts":[{"facts":[{"harm":1}]}]}`:                                           "has no entity",
 	} {
 		var data bytes.Buffer
 		require.NoError(t, evidence.Write(&data, &evidence.Snapshot{Parameters: []byte(parameters)}))

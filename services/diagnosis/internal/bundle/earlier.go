@@ -1,7 +1,6 @@
 package bundle
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -12,11 +11,15 @@ import (
 	"github.com/triflow/triflow/pkg/cause/change"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/explain"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
+	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incident"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/query"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -56,12 +59,17 @@ func (p *earlierParameters) diagnose(s *evidence.Snapshot, base *knowledge.Base)
 	scene := change.WithEdits(s)
 	model := cause.Model{Knowledge: base, Examples: p.Examples, Outcomes: p.Outcomes}
 
-	for _, g := range slices.Backward(groupsOf(s, base)) {
+	windows := windowsOf(s, base)
+
+	for _, g := range slices.Backward(groupsOf(windows)) {
 		record := &diagnosisv1.IncidentRecord{Incident: &diagnosisv1.Incident{Verdict: diagnosisv1.Verdict_VERDICT_INCONCLUSIVE}}
 		report.SetGroup(record, g)
 
-		i := &explain.Incident{Group: g, Time: s.Range.End, Impact: record.GetIncident().GetImpact().GetSummary()}
-		report.SetDiagnosis(record, scene, explain.Explain(i, p.comparisonOf(i.Fault()), scene, model))
+		if i := (&query.Incident{Group: g, Time: s.Range.End}); i.HasCause() {
+			story := i.Story(record.GetIncident().GetImpact().GetSummary())
+			report.SetDiagnosis(record, scene, explain.Explain(story, p.compare(i.Query(), windows), scene, model))
+		}
+
 		report.SetGroup(record, g)
 
 		records = append(records, record)
@@ -71,7 +79,7 @@ func (p *earlierParameters) diagnose(s *evidence.Snapshot, base *knowledge.Base)
 		return records, nil
 	}
 
-	record := p.selectSubject(records, scene, model)
+	record := p.selectSubject(records, windows, scene, model)
 	record.Incident.Id = p.Subject.ID
 
 	if len(p.Subject.Difference) > 0 {
@@ -85,13 +93,13 @@ func (p *earlierParameters) diagnose(s *evidence.Snapshot, base *knowledge.Base)
 	return []*diagnosisv1.IncidentRecord{record}, nil
 }
 
-// groupsOf returns the alerts of a snapshot by incident, in the order in which the incidents open.
-func groupsOf(s *evidence.Snapshot, base *knowledge.Base) (groups []incident.Group) {
+// groupsOf returns the alerts of some windows by incident, in the order in which the incidents open.
+func groupsOf(windows []*detect.Window) (groups []incident.Group) {
 	var loop alert.Loop
 
 	known := map[uint64]*alert.Alert{}
 
-	for _, w := range windowsOf(s, base) {
+	for _, w := range windows {
 		u := loop.Step(w)
 		if u == nil {
 			continue
@@ -116,10 +124,24 @@ func groupsOf(s *evidence.Snapshot, base *knowledge.Base) (groups []incident.Gro
 	return groups
 }
 
-// comparisonOf returns the comparison of a fault that begins closest to it, or else an empty one.
-func (p *earlierParameters) comparisonOf(fault evidence.Range) *explain.Comparison {
-	var nearest *explain.Comparison
+// compare returns the facts of a query. The ledger and the series show only the harm, so a stored comparison has the other facts.
+func (p *earlierParameters) compare(q explain.Query, windows []*detect.Window) *explain.Comparison {
+	in, table := inputOf(q, windows)
+	facts, _ := diff.Facts(in, table) // the scope is the whole system
 
+	stored := p.comparisonOf(q.Period)
+	if stored == nil {
+		return explain.NewComparison(q, in, facts, table)
+	}
+
+	compared := *stored
+	compared.Facts = slices.Concat(stored.Facts, slices.DeleteFunc(facts, func(f *fact.Fact) bool { return f.Key != "" }))
+
+	return &compared
+}
+
+// comparisonOf returns the stored comparison of a fault that begins closest to it, or nil.
+func (p *earlierParameters) comparisonOf(fault evidence.Range) (nearest *explain.Comparison) {
 	distance := func(c *explain.Comparison) evidence.Time {
 		return max(c.Query.Period.Start-fault.Start, fault.Start-c.Query.Period.Start)
 	}
@@ -130,14 +152,14 @@ func (p *earlierParameters) comparisonOf(fault evidence.Range) *explain.Comparis
 		}
 	}
 
-	baseline := evidence.Range{Start: fault.Start.Add(-evidence.History), End: fault.Start}
-
-	return cmp.Or(nearest, &explain.Comparison{Query: explain.Query{Period: fault}, Baseline: []evidence.Range{baseline}})
+	return nearest
 }
 
 // selectSubject returns the incident of the subject. If the loop has not found its harm, it has only the ranked facts, or the
 // cause that the bundle names.
-func (p *earlierParameters) selectSubject(records []*diagnosisv1.IncidentRecord, scene *evidence.Snapshot, m cause.Model) *diagnosisv1.IncidentRecord {
+func (p *earlierParameters) selectSubject(
+	records []*diagnosisv1.IncidentRecord, windows []*detect.Window, scene *evidence.Snapshot, m cause.Model,
+) *diagnosisv1.IncidentRecord {
 	onset := evidence.Range{Start: p.Subject.Start.Add(-evidence.Propagation), End: p.Subject.Start.Add(evidence.MaxSpread)}
 
 	var best *diagnosisv1.IncidentRecord
@@ -162,8 +184,7 @@ func (p *earlierParameters) selectSubject(records []*diagnosisv1.IncidentRecord,
 
 	fault := evidence.Range{Start: p.Subject.Start, End: scene.Range.End}
 
-	d := explain.Range(p.comparisonOf(fault), scene, m)
-	d.Window.Fault = fault
+	d := explain.Explain(explain.Story{Fault: fault}, p.compare(explain.Query{Period: fault}, windows), scene, m)
 
 	if len(d.Causes) == 0 && p.Subject.Cause != "" {
 		title := "The server that exported this bundle named " + entity.ServiceName(p.Subject.Cause) + " as the cause"

@@ -6,7 +6,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/explain"
-	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/security/redact/response"
 )
@@ -25,18 +24,10 @@ func (b *Bundle) Mask() {
 	}
 }
 
-// arguments omits the texts of facts, which explain.NewComparison has masked.
+// arguments omits the texts of facts, which diff.Facts has masked.
 func (m masker) arguments(a *explain.Arguments) {
-	a.Incident.Impact = m.text(a.Incident.Impact)
-
-	for _, found := range slices.Concat(append([]incident.Group{a.Incident.Group}, a.Incident.Others...)...) {
-		found.Statement = m.text(found.Statement)
-
-		for i := range found.Parts {
-			found.Parts[i].Template = m.text(found.Parts[i].Template)
-			found.Parts[i].Text = m.text(found.Parts[i].Text)
-		}
-	}
+	a.Story.Impact = m.text(a.Story.Impact)
+	a.Story.Title = m.text(a.Story.Title)
 
 	for _, f := range a.Comparison.Facts {
 		if f.Series != nil {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/explain"
@@ -19,6 +18,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/facts"
+	"github.com/triflow/triflow/services/diagnosis/internal/query"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -46,11 +46,9 @@ type Request struct {
 	Time int64
 	// Impact is the sentence that states the harm.
 	Impact string
-	// Graph is the graph of the loop. It may be nil, which omits the healthy calls that only metrics show.
-	Graph alert.Graph
 	// Model has the feedback of users and the outcomes of plans.
 	Model cause.Model
-	// Previous and Blamed are as in explain.Incident.
+	// Previous and Blamed are as in explain.Story.
 	Previous string
 	Blamed   []explain.Version
 }
@@ -60,40 +58,45 @@ type Result struct {
 	Diagnosis result.Diagnosis
 	// Scene has the entities, edges, changes, example traces and warnings to which the diagnosis refers.
 	Scene *evidence.Snapshot
-	// Arguments is the remaining input of the diagnosis. It is nil for a range.
+	// Arguments is the remaining input of the diagnosis. It may be nil.
 	Arguments *explain.Arguments
 }
 
 // Explain finds the cause of an incident of the context's tenant. It fails if the summaries cannot be read, and adds a warning
 // to the scene if other telemetry cannot.
 func (e *Explainer) Explain(ctx context.Context, req Request) (*Result, error) {
-	i := &explain.Incident{
-		Group: explain.LatestEpisode(req.Group), Others: req.Others, Time: evidence.Time(req.Time), Impact: req.Impact, Graph: req.Graph,
-		Previous: req.Previous, Blamed: req.Blamed,
+	i := &query.Incident{Group: query.LatestEpisode(req.Group), Others: req.Others, Time: evidence.Time(req.Time)}
+	if !i.HasCause() {
+		d := result.Diagnosis{Window: evidence.Window{Fault: i.Fault()}, Verdict: result.Inconclusive}
+		return &Result{Diagnosis: d, Scene: &evidence.Snapshot{Range: i.Fault()}}, nil
 	}
 
-	compared, s, err := e.read(ctx, selection{
+	story := i.Story(req.Impact)
+	story.Previous = req.Previous
+	story.Blamed = req.Blamed
+
+	return e.explain(ctx, story, req.Model, selection{
 		query: i.Query(), fault: i.Fault(), until: i.Until(), owners: i.Affected(),
 		needsExamples: i.WorstEntry() != nil, mayHaveCohort: i.MayHaveCohort(),
 	})
-	if err != nil {
-		return nil, err
-	}
-
-	m := e.complete(ctx, req.Model, compared)
-	arguments := &explain.Arguments{Incident: *i, Comparison: *compared, Examples: m.Examples, Outcomes: m.Outcomes}
-
-	return &Result{Diagnosis: explain.Explain(i, compared, s, m), Scene: s, Arguments: arguments}, nil
 }
 
 // ExplainRange ranks the facts of a range for which no alert has fired. services has names or IDs, and may be empty.
 func (e *Explainer) ExplainRange(ctx context.Context, r evidence.Range, services []string, m cause.Model) (*Result, error) {
-	compared, s, err := e.read(ctx, selection{query: explain.Query{Period: r, Services: services}, fault: r, until: r.End, needsExamples: true})
+	sel := selection{query: explain.Query{Period: r, Services: services}, fault: r, until: r.End, needsExamples: true}
+	return e.explain(ctx, explain.Story{Fault: r}, m, sel)
+}
+
+func (e *Explainer) explain(ctx context.Context, story explain.Story, m cause.Model, sel selection) (*Result, error) {
+	compared, s, err := e.read(ctx, sel)
 	if err != nil {
 		return nil, err
 	}
 
-	return &Result{Diagnosis: explain.Range(compared, s, e.complete(ctx, m, compared)), Scene: s}, nil
+	m = e.complete(ctx, m, compared)
+	arguments := &explain.Arguments{Story: story, Comparison: *compared, Examples: m.Examples, Outcomes: m.Outcomes}
+
+	return &Result{Diagnosis: explain.Explain(story, compared, s, m), Scene: s, Arguments: arguments}, nil
 }
 
 // complete adds the knowledge base to a model, and the sizes of the corrected facts that a comparison has too.

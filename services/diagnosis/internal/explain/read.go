@@ -58,6 +58,7 @@ func (e *Explainer) read(ctx context.Context, sel selection) (*explain.Compariso
 
 	if len(sel.owners) == 0 && !hasBaseline(found.Senders, found.Comparison.Baseline) {
 		found.Comparison.Baseline = nil
+		found.Comparison.Facts = nil // usual errors would count as harm
 	}
 
 	in := &scene.Input{Range: evidence.Range{Start: sel.fault.Start, End: sel.until}, Complete: sel.until}

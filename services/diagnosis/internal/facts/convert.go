@@ -23,9 +23,9 @@ const (
 	maxRelations = 20
 )
 
-func (in *reading) toProto(facts []*diff.Fact, chart *diff.Chart) *diagnosisv1.Difference {
+func (in *reading) toProto(facts []*diff.Finding, chart *diff.Chart) *diagnosisv1.Difference {
 	out := &diagnosisv1.Difference{
-		Period: periodToProto(in.Period), Summary: in.summarize(facts), OmittedFacts: int32(len(facts) - len(chart.Facts)), Warnings: in.warnings,
+		Period: periodToProto(in.Period), Summary: in.summarize(facts), OmittedFacts: int32(len(facts) - len(chart.Findings)), Warnings: in.warnings,
 		Services: in.Scope.Services, Routes: in.Scope.Routes, Environment: in.Scope.Environment,
 		Axis: &diagnosisv1.Axis{StartTime: timestamp(chart.Start), StepSeconds: int32(chart.Step.Seconds()), Steps: int32(chart.Steps())},
 	}
@@ -39,7 +39,7 @@ func (in *reading) toProto(facts []*diff.Fact, chart *diff.Chart) *diagnosisv1.D
 
 	var named []*identity.Entity
 
-	for _, f := range chart.Facts {
+	for _, f := range chart.Findings {
 		out.Facts = append(out.Facts, factToProto(f))
 		named = append(named, f.Entities...)
 	}
@@ -90,7 +90,7 @@ func entityToProto(e *identity.Entity) *diagnosisv1.ComparedEntity {
 	return out
 }
 
-func (in *reading) summarize(facts []*diff.Fact) string {
+func (in *reading) summarize(facts []*diff.Finding) string {
 	notable := 0
 
 	for _, f := range facts {
@@ -113,9 +113,9 @@ func (in *reading) summarize(facts []*diff.Fact) string {
 	return fmt.Sprintf("%d notable differences.", notable)
 }
 
-func factToProto(f *diff.Fact) *diagnosisv1.Fact {
+func factToProto(f *diff.Finding) *diagnosisv1.Fact {
 	out := &diagnosisv1.Fact{
-		Kind: diagnosisv1.FactKind(f.Kind), Text: redact.Telemetry(f.Text), Notable: f.Notable, Row: rowToProto(f.Row),
+		Kind: diagnosisv1.FactKind(f.Kind), Text: redact.Telemetry(f.Text), Notable: f.Notable, Key: f.Key, Row: rowToProto(f.Row),
 		Figure:         &diagnosisv1.Figure{Value: f.Figure.Value, Total: f.Figure.Total},
 		BaselineFigure: &diagnosisv1.Figure{Value: f.Baseline.Value, Total: f.Baseline.Total},
 		Source: &diagnosisv1.FactSource{
@@ -130,10 +130,6 @@ func factToProto(f *diff.Fact) *diagnosisv1.Fact {
 
 	if f.Onset != 0 {
 		out.OnsetTime = timestamp(f.Onset)
-	}
-
-	if len(f.Symptoms) > 0 && f.Kind != diff.KindUnchanged {
-		out.Key = f.Symptoms[0].Key()
 	}
 
 	for _, e := range f.Entities {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/pkg/detect/series"
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
@@ -96,7 +97,7 @@ type Request struct {
 	isAlerted bool
 	// seeksOnset takes the baseline from before the earliest time at which a fault of the period may have begun.
 	seeksOnset bool
-	// isForRanking omits the metrics that a ranking gives almost no weight.
+	// isForRanking adds the charges, and omits the metrics that a ranking gives almost no weight.
 	isForRanking bool
 	// until, if set, hides the later telemetry from a replay.
 	until time.Time
@@ -119,8 +120,10 @@ type reading struct {
 	diff.Input
 	tenant string
 	// These fields are as in Request.
-	isForRanking, isIncident, seeksOnset bool
-	until                                time.Time
+	isForRanking, isIncident, seeksOnset, mayWiden bool
+	until                                          time.Time
+	// series describes the elements of Metrics.
+	series []*series.Series
 	// first is the time of the first telemetry.
 	first int64
 	// endsEarly is true if the telemetry ends well before the requested period does.
@@ -170,10 +173,10 @@ func (in *reading) diff(ctx context.Context, req Request) (*diagnosisv1.Differen
 		}
 	}
 
-	chart := &diff.Chart{Axis: diff.NewAxis(in.Period, in.earliestPlotted()), Facts: facts[:min(len(facts), cmp.Or(req.Limit, DefaultLimit))]}
+	chart := &diff.Chart{Axis: diff.NewAxis(in.Period, in.earliestPlotted()), Findings: facts[:min(len(facts), cmp.Or(req.Limit, DefaultLimit))]}
 
 	if req.isIncident {
-		chart.Facts = withNotable(chart.Facts, facts[len(chart.Facts):])
+		chart.Findings = withNotable(chart.Findings, facts[len(chart.Findings):])
 
 		if chart.Flows, err = diff.Flows(&in.Input, table); err != nil {
 			return nil, err
@@ -185,14 +188,26 @@ func (in *reading) diff(ctx context.Context, req Request) (*diagnosisv1.Differen
 	return in.toProto(facts, chart), nil
 }
 
-// compare returns all facts of a request, and the table of their entities.
-func (in *reading) compare(ctx context.Context, req Request) ([]*diff.Fact, *identity.Table, error) {
-	stored, err := in.readExtent(ctx)
+// compare returns all findings of a request, and the table of their entities.
+func (in *reading) compare(ctx context.Context, req Request) ([]*diff.Finding, *identity.Table, error) {
+	table, err := in.read(ctx, req)
 	if err != nil {
 		return nil, nil, err
 	}
+
+	findings, err := widening(in, table, diff.Compare)
+
+	return findings, table, err
+}
+
+// read sets the input of a request, and returns the table of its entities.
+func (in *reading) read(ctx context.Context, req Request) (*identity.Table, error) {
+	stored, err := in.readExtent(ctx)
+	if err != nil {
+		return nil, err
+	}
 	if err := in.setPeriod(req, stored); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
 	in.Scope = req.Scope
@@ -200,56 +215,76 @@ func (in *reading) compare(ctx context.Context, req Request) ([]*diff.Fact, *ide
 	in.isForRanking = req.isForRanking
 	in.isIncident = req.isIncident
 	in.seeksOnset = req.seeksOnset
+	in.mayWiden = req.mayWiden
 	in.until = req.until
 
 	if err := in.chooseBaseline(ctx, stored); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := in.readSignals(ctx); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := in.checkCoverage(stored); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
 	table, err := in.identify()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
 	if req.isIncident {
 		if table, err = in.extendToFirstSign(ctx, table); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	if req.Remember {
 		in.warnOf("Stored identities", in.remember(table.Learned))
 	}
 
-	facts, err := diff.Compare(&in.Input, table)
+	return table, nil
+}
 
-	for noMatch := new(diff.NoMatchError); errors.As(err, &noMatch); {
-		if !req.mayWiden {
-			return nil, nil, status.Error(codes.NotFound, err.Error())
+// widening returns the result of a comparison. If the request allows it, it widens a scope that matches nothing.
+func widening[T any](in *reading, table *identity.Table, compare func(*diff.Input, *identity.Table) (T, error)) (T, error) {
+	for {
+		found, err := compare(&in.Input, table)
+
+		noMatch, isNoMatch := errors.AsType[*diff.NoMatchError](err)
+		if !isNoMatch {
+			return found, err
+		}
+		if !in.mayWiden {
+			return found, status.Error(codes.NotFound, err.Error())
 		}
 
 		in.warn(fmt.Sprintf("The facts cover more of the system, because the %v.", err))
 		in.Scope = noMatch.Wider
-		facts, err = diff.Compare(&in.Input, table)
 	}
-
-	return facts, table, err
 }
 
 // readPeriod sets the rows of the period.
 func (in *reading) readPeriod(ctx context.Context) (err error) {
 	in.Rows, err = in.readRows(ctx, summary.Ranges{in.Period})
+	in.Rows, in.Charges = splitCharges(in.Rows)
 
 	if !in.until.IsZero() {
 		in.Rows = slices.DeleteFunc(in.Rows, func(r *summary.Row) bool { return endsAfter(r, in.until) })
 	}
 
 	return err
+}
+
+func splitCharges(rows []*summary.Row) (others, charges []*summary.Row) {
+	for _, r := range rows {
+		if r.Measure == summary.Charged {
+			charges = append(charges, r)
+		} else {
+			others = append(others, r)
+		}
+	}
+
+	return others, charges
 }
 
 // endsAfter reports whether a row counts stalled spans that were still open at some time, and so had not been sent.
@@ -264,6 +299,8 @@ func (in *reading) readSignals(ctx context.Context) error {
 
 	reads.Go(func() (err error) {
 		in.BaselineRows, err = in.readRows(ctx, in.Baseline)
+		in.BaselineRows, in.BaselineCharges = splitCharges(in.BaselineRows)
+
 		return err
 	})
 	reads.Go(func() error { return in.readPeriod(ctx) })

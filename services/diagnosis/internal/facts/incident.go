@@ -68,7 +68,7 @@ func (r *Reader) ForIncident(ctx context.Context, stored, next *diagnosisv1.Inci
 }
 
 // withNotable returns some listed facts, followed by the notable ones among the others.
-func withNotable(listed, others []*diff.Fact) []*diff.Fact {
+func withNotable(listed, others []*diff.Finding) []*diff.Finding {
 	listed = slices.Clone(listed)
 
 	for _, f := range others {

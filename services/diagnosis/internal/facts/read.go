@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/detect/series"
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
@@ -215,7 +216,7 @@ func (r *Reader) Rows(ctx context.Context, period summary.Range) ([]*summary.Row
 }
 
 func (in *reading) readRows(ctx context.Context, ranges summary.Ranges) ([]*summary.Row, error) {
-	out, err := in.Series.ReadSummary(ctx, &evidencev1.ReadSummaryRequest{Ranges: rangesToProto(ranges), Settled: in.Settled})
+	out, err := in.Series.ReadSummary(ctx, &evidencev1.ReadSummaryRequest{Ranges: rangesToProto(ranges), Settled: in.Settled, WithCharges: in.isForRanking})
 	if err != nil {
 		return nil, err
 	}
@@ -325,9 +326,7 @@ func (in *reading) readMetrics(ctx context.Context) error {
 	})
 
 	for _, s := range out.GetSeries() {
-		if len(s.GetValues()) > 0 {
-			in.Metrics = append(in.Metrics, toMetric(s, in.meaningOf(s)))
-		}
+		in.addMetric(s)
 	}
 
 	in.warnOfDroppedSpans()
@@ -388,14 +387,26 @@ func (in *reading) meaningOf(s *evidencev1.Series) *semantics.Meaning {
 	})
 }
 
-func toMetric(s *evidencev1.Series, meaning *semantics.Meaning) diff.Metric {
+// addMetric adds a series to Metrics, unless it is empty.
+func (in *reading) addMetric(s *evidencev1.Series) {
+	if len(s.GetValues()) == 0 {
+		return
+	}
+
 	r := s.GetResource()
 	sender := entity.Resource{
-		Instance: r.GetInstance(), Host: r.GetHost(), Hostname: r.GetHostname(), Pod: r.GetPod(),
+		Service: entity.ParseService(r.GetServiceId()), Instance: r.GetInstance(), Host: r.GetHost(), Hostname: r.GetHostname(), Pod: r.GetPod(),
 		ContainerID: r.GetContainerId(), Process: r.GetProcess(), Target: r.GetTarget(),
 	}
+	described := &series.Series{ID: uint64(len(in.series)), Name: s.GetName(), Attributes: s.GetAttributes(), Resource: sender, Meaning: in.meaningOf(s)}
+
+	in.series = append(in.series, described)
+	in.Metrics = append(in.Metrics, toMetric(s, sender.Replica(), described.Meaning))
+}
+
+func toMetric(s *evidencev1.Series, replica string, meaning *semantics.Meaning) diff.Metric {
 	m := diff.Metric{
-		Service: r.GetServiceId(), Replica: sender.Replica(), Name: s.GetName(), Unit: s.GetUnit(), Attributes: s.GetAttributes(),
+		Service: s.GetResource().GetServiceId(), Replica: replica, Name: s.GetName(), Unit: s.GetUnit(), Attributes: s.GetAttributes(),
 		Meaning: meaning, IsRate: s.GetRate(), Times: s.GetTimes(), Values: s.GetValues(),
 	}
 

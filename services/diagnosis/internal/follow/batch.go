@@ -15,7 +15,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/cause/evidence"
-	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -26,6 +25,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/grade"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+	"github.com/triflow/triflow/services/diagnosis/internal/query"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -355,7 +355,7 @@ func (b *batch) readFacts(ctx context.Context, t *tracked, previous *diagnosisv1
 	}
 
 	// The facts have the timestamps of the telemetry, whose sender may be late or have a wrong clock.
-	harm := explain.Incident{Group: t.alerts, Time: evidence.Time(until)}
+	harm := query.Incident{Group: t.alerts, Time: evidence.Time(until)}
 	next := &diagnosisv1.Incident{
 		StartTime: timestamppb.New(harm.Fault().Start.UTC()), LastTime: timestamppb.New(harm.Fault().End.UTC()), EndTime: i.GetEndTime(),
 		ServiceIds: i.GetServiceIds(), Environment: i.GetEnvironment(),

@@ -153,7 +153,7 @@ func (s *step) explain(ctx context.Context, c *change) *explain.Result {
 	state.RetryDue = false
 	c.hasGrown = false
 
-	req := explain.Request{Group: c.alerts, Time: s.Time, Impact: i.GetImpact().GetSummary(), Graph: s.Graph, Model: s.view.Model(s.deps.Knowledge)}
+	req := explain.Request{Group: c.alerts, Time: s.Time, Impact: i.GetImpact().GetSummary(), Model: s.view.Model(s.deps.Knowledge)}
 
 	// Nobody has been told the cause of a notice.
 	if c.hadPaged {

@@ -1,0 +1,308 @@
+package diff
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/cause/evidence"
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/summary"
+)
+
+// entryKey is a type of request, job or message that enters the system.
+type entryKey struct{ service, name, detail string }
+
+func entryOf(r *row) entryKey { return entryKey{r.Service, r.Name, r.Detail} }
+
+// chargeSite is the work that requests are charged to, with the way in which they end.
+type chargeSite struct {
+	edge
+	entry   string
+	role    summary.Role
+	outcome summary.Outcome
+	status  string
+}
+
+func siteOf(r *row) chargeSite { return chargeSite{r.edge, r.Service, r.Role, r.Outcome, r.Status} }
+
+// charge adds up the unusual harm of one site over its entries.
+type charge struct {
+	group
+	// count is the number of harmed requests beyond the usual ones, among total requests of their entries.
+	count, total       float64
+	harm, addedSeconds float64
+}
+
+// compareCharges counts the harmed entries by the work in which they fail, or in which they spend most of their time.
+func (c *comparison) compareCharges() {
+	var sites []chargeSite
+
+	bySite := map[chargeSite]*charge{}
+	rows := c.selectCharges()
+
+	// A request that ends before it is routed has another name, but its usual path.
+	isServed := map[entryKey]bool{}
+
+	for _, r := range rows {
+		if r.inBaseline && !r.hasError() {
+			isServed[entryKey{service: r.Service, name: r.Name}] = true
+			isServed[entryKey{service: r.Service, detail: r.Detail}] = r.Detail != ""
+		}
+	}
+
+	named := groupBy(rows, func(r *row) entryKey { return entryKey{service: r.Service, name: r.Name} })
+
+	for key, entry := range groupBy(rows, entryOf).all {
+		// A path with few requests in the baseline is compared with all paths of its name.
+		reference := entry
+		if entry.before.Count < minBaselineCount {
+			reference = named.get(entryKey{service: key.service, name: key.name})
+		}
+
+		// Scanners try paths that were never served.
+		isKnown := isServed[entryKey{service: key.service, detail: key.detail}] || isServed[entryKey{service: key.service, name: key.name}] && strings.Contains(key.name, "/")
+
+		for site, g := range groupBy(entry.current(), siteOf).all {
+			if site.outcome == summary.Rejected && !isKnown && c.hasBaseline() || !c.isCharged(site) {
+				continue
+			}
+
+			next := measureCharge(site, g, entry, reference)
+			if next.count <= 0 {
+				continue
+			}
+
+			if bySite[site] == nil {
+				bySite[site] = &charge{}
+				sites = append(sites, site)
+			}
+
+			bySite[site].merge(next)
+		}
+	}
+
+	for _, site := range sites {
+		c.facts = append(c.facts, c.chargeFact(site, bySite[site]))
+	}
+}
+
+// selectCharges returns the charges of the selected routes. The edge of each row is the charged work.
+func (c *comparison) selectCharges() (rows []*row) {
+	for i, r := range slices.Concat(c.Charges, c.BaselineCharges) {
+		isSelected := slices.ContainsFunc(c.Scope.Routes, step{name: r.Name, detail: r.Detail}.hasRoute)
+
+		if isSelected || len(c.Scope.Routes) == 0 {
+			rows = append(rows, &row{Row: r, edge: c.chargedEdge(r), inBaseline: i >= len(c.Charges)})
+		}
+	}
+
+	return rows
+}
+
+func (c *comparison) chargedEdge(r *summary.Row) edge {
+	owner := func() *identity.Entity { return c.table.Sender(entity.Identified(r.Charge.Owner), "") }
+
+	if r.Charge.Client == "" {
+		return edge{sender: owner()}
+	}
+
+	client := c.table.Sender(r.Charge.Client, "")
+	if r.Callee.Service != "" || r.Role == summary.Send {
+		return edge{client, owner()}
+	}
+
+	// Only the table knows which store a call without an address reaches.
+	call := summary.Key{Step: summary.Step{Service: r.Charge.Client, Peer: r.Peer}, Role: summary.Call}
+	if callee := c.table.Callee(&call); callee != nil {
+		return edge{client, callee}
+	}
+
+	return edge{client, owner()}
+}
+
+// isCharged reports whether the harm of a site is a part of the harm to explain.
+func (c *comparison) isCharged(site chargeSite) bool {
+	owner := site.entities()[0].ID()
+	isAffected := c.isAffected(owner) || c.isAffected(site.sender.ID()) || c.isAffected(c.table.Sender(site.entry, "").ID())
+
+	return isAffected && c.includes(site.sender) && !slices.Contains(c.Explained, owner)
+}
+
+// measureCharge returns the unusual harm in the rows of the period that one entry has at a site. reference has the baseline of that entry.
+func measureCharge(site chargeSite, g, entry, reference *group) charge {
+	usual := reference.where(func(r *row) bool { return r.inBaseline && siteOf(r) == site })
+	scale := ratio(entry.now.Count, reference.before.Count)
+
+	if site.outcome != summary.OK {
+		expected := usual.before.Count * scale
+		if !isUnusual(g.now.Count, expected) {
+			return charge{}
+		}
+
+		return charge{group: *g, count: g.now.Count - expected, total: entry.now.Count, harm: g.now.Count - expected}
+	}
+
+	timed := reference.where(func(r *row) bool { return r.inBaseline && !r.hasError() && !r.waits() })
+	g = g.where(func(r *row) bool { return !r.waits() })
+
+	if timed.before.Count < minBaselineCount {
+		return charge{}
+	}
+
+	s := measureSlowdown(g, &timed.before)
+
+	expected := countAbove(&usual.before, s.limit) * scale
+	if !isUnusual(s.slow, expected) {
+		return charge{}
+	}
+
+	found := charge{group: *g, count: s.slow - expected, total: entry.now.Count}
+	found.harm = max(0, s.harmOf(&g.now)-s.harmOf(&usual.before)*scale)
+
+	for seconds, count := range g.now.Buckets {
+		if seconds > s.limit {
+			found.addedSeconds += count * (seconds - timed.before.Mean()) * found.count / s.slow
+		}
+	}
+
+	return found
+}
+
+func (ch *charge) merge(other charge) {
+	ch.add(other.rows...)
+	ch.count += other.count
+	ch.total += other.total
+	ch.harm += other.harm
+	ch.addedSeconds += other.addedSeconds
+}
+
+// chargeFact returns the fact of the harm at a site.
+func (c *comparison) chargeFact(site chargeSite, ch *charge) *fact.Fact {
+	f := chargedSymptom(site, ch)
+	assignUnnamedCall(f)
+
+	f.Source = fact.Charges
+	f.Entry = c.table.Sender(site.entry, "").ID()
+	f.Harm = ch.harm
+	f.Onset = evidence.Time(ch.onset())
+	f.IsJob = ch.largest().Flags&summary.Background != 0 && f.Entity == f.Entry && site.role != summary.Send
+	f.Text = describeCharge(site, ch, f)
+
+	// A pause of a busy machine delays a few requests.
+	isLasting := site.outcome != summary.OK || ch.now.ActiveSlots() >= minNotableSlots || ch.harm >= minNotableCount
+	f.IsMinor = ch.count < minNotableCount || !isLasting
+	f.Strength = saturate(ch.count, 1)
+
+	if f.IsMinor && len(c.Affected) == 0 {
+		f.Strength *= factorMinor
+	}
+	if traces := ch.source().Traces; len(traces) > 0 {
+		f.TraceID = traces[0].String()
+	}
+
+	// The time of each retry is charged to the callee too.
+	for _, timeout := range c.facts {
+		isOfCalls := timeout.Symptom == fact.ShortTimeout && timeout.Callee == f.Entity && cmp.Or(f.Caller, timeout.Entity) == timeout.Entity
+
+		if isOfCalls && (f.IsDelay() || fact.IsDeadlineExceeded(f.Quote)) {
+			assignShortTimeout(f, timeout.Entity, timeout.Callee)
+		}
+	}
+
+	return f
+}
+
+// chargedSymptom returns a fact with the symptom and the error of a site.
+func chargedSymptom(site chargeSite, ch *charge) *fact.Fact {
+	top := ch.largest()
+
+	if site.role == summary.Send {
+		return site.factOf(fact.Lag)
+	}
+	if site.outcome == summary.OK {
+		return timeFact(top)
+	}
+
+	message := ch.message()
+	if message == summary.Overflow || message == "" {
+		message = statusText(site.status)
+	}
+
+	// A charged call is the origin of its error, so no span of its callee has that error.
+	origin := *top.Row
+	origin.Callee = summary.Callee{}
+
+	// The time of a request may belong to earlier calls than one that is refused.
+	waited := ch.now.Mean()
+	if fact.IsUnreachable(message) {
+		waited = 0
+	}
+
+	f := failureFact(&row{Row: &origin, edge: site.edge}, waited)
+	f.Quote = message
+	f.FailureRatio = ratio(ch.now.Count, ch.total)
+
+	if waited >= summary.HangTime.Seconds() {
+		f.FailedSeconds = waited
+	}
+
+	return f
+}
+
+// statusText returns a status code as a span without a message reports it.
+func statusText(status string) string {
+	if _, err := strconv.Atoi(status); err == nil && len(status) == len("500") {
+		return "HTTP " + status
+	}
+
+	return status
+}
+
+func describeCharge(site chargeSite, ch *charge, f *fact.Fact) string {
+	name := entity.ServiceName(f.Entry)
+	if names := groupBy(ch.rows, func(r *row) string { return r.Name }).keys; len(names) == 1 && names[0] != "" {
+		name += " (" + names[0] + ")"
+	}
+
+	one, several := "request to", "requests to"
+	if ch.largest().Flags&summary.Background != 0 {
+		one, several = "job of", "jobs of"
+	}
+
+	count := max(1, math.Round(ch.count))
+
+	switch {
+	case site.outcome == summary.OK:
+		added := time.Duration(ch.addedSeconds / ch.count * float64(time.Second)).Round(time.Millisecond)
+		return fmt.Sprintf("In %.0f of the %s %s, %v is added, mostly in %s.", count, several, name, added, placeOf(f))
+	case count == 1:
+		return fmt.Sprintf("1 harmed %s %s leads to %s.", one, name, placeOf(f))
+	}
+
+	return fmt.Sprintf("%.0f harmed %s %s lead to %s.", count, several, name, placeOf(f))
+}
+
+// placeOf returns a noun phrase for the charged work.
+func placeOf(f *fact.Fact) string {
+	owner, client := entity.ServiceName(f.Entity), entity.ServiceName(f.Caller)
+
+	switch {
+	case f.Symptom == fact.Lag:
+		return "the messages that wait for " + owner
+	case f.Symptom == fact.PoolWait:
+		return "the waits of " + owner + " for a connection"
+	case f.Caller == "":
+		return "the work of " + owner
+	case f.Symptom == fact.Transit:
+		return "the network or the queue between " + client + " and " + owner
+	}
+
+	return "the calls from " + client + " to " + owner
+}
