@@ -9,13 +9,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/cause/cohort"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 )
 
 // trial returns one of a mix of failures and delays. In a third of them, only every fifth unharmed request is stored.
 func trial(n int) scenario {
-	sc := scenario{seed: uint64(n), kind: []Kind{Failed, Slow}[n%2]}
+	sc := scenario{seed: uint64(n), kind: []cohort.Kind{cohort.Failed, cohort.Slow}[n%2]}
 	if n%3 == 0 {
 		sc.requests = 1000
 		sc.successWeight = 5
@@ -82,7 +83,7 @@ func TestCohortExplainsRelatedAttributes(t *testing.T) {
 			c.setResource("cloud.availability_zone", node/2)
 			c.setResource("host.id", node)
 			c.setResource("k8s.node.name", node)
-			c.harmIf(isFaulty(node), Failed)
+			c.harmIf(isFaulty(node), cohort.Failed)
 		}}.diagnose()
 
 		assert.Equal(t, want, cohortOf(d))
@@ -95,12 +96,12 @@ func TestCohortsOfSeveralOrOptionalValuesAreFound(t *testing.T) {
 			customer := c.IntN(6)
 			c.set("customer.id", customer)
 			c.set("tier", customer/3)
-			c.harmIf(customer < 2, Failed)
+			c.harmIf(customer < 2, cohort.Failed)
 		},
 		"coupon=XMAS": func(c *call) {
 			if c.chance(0.2) {
 				c.set("coupon", "XMAS")
-				c.harmIf(true, Failed)
+				c.harmIf(true, cohort.Failed)
 			}
 		},
 		"workspace=retrying": func(c *call) {
@@ -110,7 +111,7 @@ func TestCohortsOfSeveralOrOptionalValuesAreFound(t *testing.T) {
 			}
 
 			c.set("workspace", workspace)
-			c.harmIf(workspace == "retrying", Failed)
+			c.harmIf(workspace == "retrying", cohort.Failed)
 		},
 	} {
 		assert.Equal(t, want, cohortOf(scenario{fill: fill}.diagnose()))
@@ -118,22 +119,22 @@ func TestCohortsOfSeveralOrOptionalValuesAreFound(t *testing.T) {
 }
 
 func TestMissingControlsAreReported(t *testing.T) {
-	d := scenario{successWeight: 1e9, fill: func(c *call) { c.harmIf(c.chance(0.2), Failed) }}.diagnose()
+	d := scenario{successWeight: 1e9, fill: func(c *call) { c.harmIf(c.chance(0.2), cohort.Failed) }}.diagnose()
 	assert.Regexp(t, `^Too few traces .* 0 of other requests`, d.Causes[0].NoCohortReason)
 }
 
 func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 	for name, sc := range map[string]scenario{
 		"set by the failure": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), Failed)
+			c.harmIf(c.chance(0.3), cohort.Failed)
 			c.set("committed", c.failsIn == "")
 		}},
 		"more frequent because of the failure": {requests: 1000, fill: func(c *call) {
-			c.harmIf(c.chance(0.4), Failed)
+			c.harmIf(c.chance(0.4), cohort.Failed)
 			c.set("cache.hit", c.failsIn == "" && c.chance(0.5))
 		}},
 		"placeholder for a failed lookup": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), Failed)
+			c.harmIf(c.chance(0.3), cohort.Failed)
 
 			if c.failsIn != "" {
 				c.set("customer.id", "unknown")
@@ -142,7 +143,7 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 			}
 		}},
 		"recorded by the error handler": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), Failed)
+			c.harmIf(c.chance(0.3), cohort.Failed)
 
 			if c.failsIn != "" {
 				c.set("client.version", "2")
@@ -150,14 +151,14 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		}},
 		"masked in harmed requests": {fill: func(c *call) {
 			isMasked := c.chance(0.25)
-			c.harmIf(isMasked, Failed)
+			c.harmIf(isMasked, cohort.Failed)
 
 			if !isMasked {
 				c.set("user.name", "ann")
 			}
 		}},
 		"only in harmed requests": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), Failed)
+			c.harmIf(c.chance(0.3), cohort.Failed)
 
 			if c.failsIn != "" {
 				c.setResource("k8s.pod.name", fmt.Sprint("error-page-", c.chance(0.9)))
@@ -166,18 +167,18 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		"pod that is replaced when the fault ends": {fill: func(c *call) {
 			isReplaced := c.time > end.Add(-100*time.Second)
 			c.setResource("k8s.pod.name", isReplaced)
-			c.harmIf(!isReplaced, Failed)
+			c.harmIf(!isReplaced, cohort.Failed)
 		}},
 		"customer that always fails": {fill: func(c *call) {
 			customer := c.IntN(5)
 			c.set("customer.id", customer)
-			c.harmIf(c.chance(0.03), Failed)
+			c.harmIf(c.chance(0.03), cohort.Failed)
 
 			if customer == 0 {
 				c.failsIn = "orders"
 			}
 		}},
-		"slowest customer while all slow down": {kind: Slow, fill: func(c *call) {
+		"slowest customer while all slow down": {kind: cohort.Slow, fill: func(c *call) {
 			customer := c.IntN(5)
 			c.set("customer.id", customer)
 
@@ -191,7 +192,7 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		"cohort of another owner": {fill: func(c *call) {
 			customer := c.IntN(3)
 			c.set("customer.id", customer)
-			c.harmIf(c.chance(0.05), Failed)
+			c.harmIf(c.chance(0.05), cohort.Failed)
 
 			if customer == 0 && c.inFault() {
 				c.failsIn = "web"
@@ -200,7 +201,7 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		"hashed value": {fill: func(c *call) {
 			customer := c.IntN(5)
 			c.set("customer.id", strings.Repeat(fmt.Sprint("a", customer), 32))
-			c.harmIf(customer == 0, Failed)
+			c.harmIf(customer == 0, cohort.Failed)
 		}},
 	} {
 		assert.Empty(t, cohortOf(sc.diagnose()), name)
@@ -211,7 +212,7 @@ func TestCountsAreWeighted(t *testing.T) {
 	sc := scenario{requests: 4000, successWeight: 10, fill: func(c *call) {
 		customer := c.IntN(4)
 		c.set("customer.id", customer)
-		c.harmIf(customer == 0 && c.chance(0.3), Failed)
+		c.harmIf(customer == 0 && c.chance(0.3), cohort.Failed)
 	}}
 
 	cause := sc.diagnose().Causes[0]
@@ -249,9 +250,9 @@ func TestFlagVariantThatBeganWithTheHarmIsImplicated(t *testing.T) {
 				c.set(evidence.FlagPrefix+"tax", isOn)
 
 				if want.isUnrelated {
-					c.harmIf(c.chance(0.5), Failed)
+					c.harmIf(c.chance(0.5), cohort.Failed)
 				} else {
-					c.harmIf(isOn, Failed)
+					c.harmIf(isOn, cohort.Failed)
 				}
 			}}.diagnose()
 

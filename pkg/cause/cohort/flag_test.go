@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/cause/cohort"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 )
 
@@ -15,7 +16,7 @@ const taxFlag = evidence.FlagPrefix + "tax"
 func TestVariantThatWorkedBeforeTheFaultIsNotImplicated(t *testing.T) {
 	d := scenario{fill: func(c *call) {
 		c.set(taxFlag, c.time > onset.Add(-12*time.Second))
-		c.harmIf(c.chance(0.6), Failed)
+		c.harmIf(c.chance(0.6), cohort.Failed)
 	}}.diagnose()
 
 	require.Len(t, d.Changes, 1)
@@ -31,15 +32,15 @@ func TestFlagThatTheBaselineNeverEvaluated(t *testing.T) {
 		"partial rollout": {isImplicated: true, inFault: func(c *call) {
 			isOn := c.chance(0.3)
 			c.set(taxFlag, isOn)
-			c.harmIf(isOn, Failed)
+			c.harmIf(isOn, cohort.Failed)
 		}},
 		"full rollout": {isImplicated: true, inFault: func(c *call) {
 			c.set(taxFlag, true)
-			c.harmIf(c.chance(0.6), Failed)
+			c.harmIf(c.chance(0.6), cohort.Failed)
 		}},
 		"flag of the error handler": {inFault: func(c *call) {
 			if c.chance(0.6) {
-				c.harmIf(true, Failed)
+				c.harmIf(true, cohort.Failed)
 				c.set(taxFlag, true)
 			}
 		}},

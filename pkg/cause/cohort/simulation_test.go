@@ -43,7 +43,7 @@ func (c *call) setResource(key string, value any) {
 }
 
 // harmIf fails or delays the call if it is in the fault and isHarmed is true.
-func (c *call) harmIf(isHarmed bool, kind Kind) {
+func (c *call) harmIf(isHarmed bool, kind cohort.Kind) {
 	switch {
 	case !isHarmed || !c.inFault():
 	case kind == Slow:
@@ -72,7 +72,7 @@ func (c *call) addIrrelevant() {
 // scenario describes the requests of a simulation.
 type scenario struct {
 	seed uint64
-	kind Kind
+	kind cohort.Kind
 	// requests is the number in the baseline, and also in the fault. The default is 400.
 	requests int
 	// successWeight is the inverse of the probability that an unharmed request is stored. The default is 1.
@@ -85,7 +85,7 @@ func (sc scenario) diagnose() result.Diagnosis {
 	entry := cohort.Entry{Entity: "web", Operation: "GET /"}
 	requests := cmp.Or(sc.requests, 400)
 	h := cohort.Harm{
-		Entry: entry, Kind: cmp.Or(sc.kind, Failed), Requests: float64(requests),
+		Entry: entry, Kind: cmp.Or(sc.kind, cohort.Failed), Requests: float64(requests),
 		Window: evidence.Window{Fault: evidence.Range{Start: onset, End: end}, Baseline: []evidence.Range{{End: onset}}},
 	}
 
