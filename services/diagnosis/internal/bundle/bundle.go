@@ -37,8 +37,8 @@ type parameters struct {
 	// Records is nil up to format 9.
 	Records   [][]byte         `json:"records"`
 	Knowledge []knowledge.File `json:"knowledge,omitempty"`
-	// Arguments is absent from the bundles of the first release, whose key "arguments" has the input of another ranking. Their
-	// incidents keep the recorded causes.
+	// Arguments is absent from the bundles that have a gob stream of alerts under the key "arguments" instead. These lack the
+	// charges, so their incidents keep the recorded causes.
 	Arguments *explain.Arguments `json:"explanation,omitempty"`
 
 	earlierParameters

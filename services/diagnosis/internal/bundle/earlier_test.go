@@ -50,3 +50,24 @@ func TestBundleOfFormat8HasItsIncident(t *testing.T) {
 	require.Len(t, records, 1)
 	require.Equal(t, "Requests fail in api", records[0].GetIncident().GetTitle())
 }
+
+// The file is the bundle of an incident of a simulated system. It has the alerts of its explanation as a gob stream.
+func TestBundleWithAlertsKeepsItsCause(t *testing.T) {
+	b := readBundle(t, "testdata/format10.bundle")
+	b.Mask()
+
+	exported, err := b.Encode()
+	require.NoError(t, err)
+
+	b, err = Decode(exported)
+	require.NoError(t, err)
+
+	records, err := b.Diagnose(knowledge.Default())
+	require.NoError(t, err)
+	require.Len(t, records, 1)
+
+	cause := report.FirstCause(records[0].GetIncident())
+	require.Equal(t, "web", cause.GetService())
+	require.Equal(t, "down", cause.GetFaultType())
+	require.NotEmpty(t, cause.GetEvidence())
+}
