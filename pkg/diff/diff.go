@@ -175,8 +175,9 @@ type comparison struct {
 	// durations groups the requests with an error by withoutMeasure.
 	durations groups[summary.Key]
 
-	// compareReplicas sets losses.
-	losses losses
+	// readSenders sets these.
+	activities map[*identity.Entity]*activity
+	losses     losses
 
 	findings []*Finding
 	// facts has the facts of the findings, and the facts without a finding.
@@ -205,6 +206,7 @@ func (c *comparison) compare() error {
 	c.durations = groupBy(filter(c.requests, (*row).hasError), withoutMeasure)
 
 	if c.hasBaseline() {
+		c.readSenders()
 		c.compareTimes()
 		c.compareUnfinished()
 		c.compareMessages()
@@ -282,9 +284,18 @@ func (c *comparison) scale() float64 {
 	return c.Period.Duration().Seconds() / cmp.Or(c.Baseline.Duration().Seconds(), 1)
 }
 
-// settledShare returns the part of the period whose telemetry has arrived.
+// settledShare returns the part of the period whose telemetry has arrived. Absence is evidence only in that part, which excludes
+// the outages after which the telemetry has resumed.
 func (c *comparison) settledShare() float64 {
-	return min(1, max(0, float64(c.Settled-c.Period.Start)/float64(c.Period.End-c.Period.Start)))
+	millis := c.dataEnd() - c.Period.Start
+
+	for _, lost := range c.losses.outages {
+		if lost.End < c.dataEnd() {
+			millis -= max(0, lost.End-max(lost.Start, c.Period.Start))
+		}
+	}
+
+	return max(0, float64(millis)/float64(c.Period.End-c.Period.Start))
 }
 
 // add adds a finding, and gives its facts what they have in common with it.

@@ -66,8 +66,8 @@ func (a *activity) add(s *Sender) {
 	}
 }
 
-// compareReplicas reports new versions, and the replicas that start, restart or fall silent.
-func (c *comparison) compareReplicas() {
+// readSenders sets the activities and the losses.
+func (c *comparison) readSenders() {
 	byEntity := map[*identity.Entity]*activity{}
 
 	for i := range c.Senders {
@@ -87,9 +87,13 @@ func (c *comparison) compareReplicas() {
 		byEntity[e].add(s)
 	}
 
+	c.activities = byEntity
 	c.losses = c.findLosses(slices.Collect(maps.Values(byEntity)))
+}
 
-	for e, a := range byEntity {
+// compareReplicas reports new versions, and the replicas that start, restart or fall silent.
+func (c *comparison) compareReplicas() {
+	for e, a := range c.activities {
 		if !c.includes(e) {
 			continue
 		}
