@@ -334,7 +334,7 @@ func (in *reading) setPeriod(req Request, stored summary.Ranges) error {
 	}
 
 	end := cmp.Or(req.End, time.UnixMilli(all.End))
-	start := cmp.Or(req.Start, end.Add(-defaultPeriod))
+	start := cmp.Or(req.Start, defaultStart(time.UnixMilli(all.Start), end))
 
 	switch length := end.Sub(start); {
 	case length <= 0 && req.End.IsZero():
@@ -361,6 +361,18 @@ func (in *reading) setPeriod(req Request, stored summary.Ranges) error {
 	in.endsEarly = req.until.IsZero() && overdue > 2*eventtime.TransitTime.Milliseconds()
 
 	return nil
+}
+
+// defaultStart returns the start of a period, given the first telemetry. If defaultPeriod leaves no baseline, the first half of the
+// telemetry is the baseline.
+func defaultStart(first, end time.Time) time.Time {
+	const minBaseline = time.Minute
+
+	if age := end.Sub(first); age >= 2*minBaseline && age < defaultPeriod+minBaseline {
+		return end.Add(-age / 2)
+	}
+
+	return end.Add(-defaultPeriod)
 }
 
 // hull returns the range from the first to the latest telemetry. It ignores the clocks that are ahead.

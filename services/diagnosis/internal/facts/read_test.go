@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
@@ -92,5 +91,13 @@ func TestBaselineBesideTheIncidentOfAnotherService(t *testing.T) {
 			assert.LessOrEqual(t, in.Baseline[len(in.Baseline)-1].End, test.within.End)
 			assert.Equal(t, test.wantsWarning, len(in.warnings) > 0, in.warnings)
 		})
+	}
+}
+
+func TestDefaultPeriodLeavesABaselineOnANewInstance(t *testing.T) {
+	end := time.Unix(3600, 0)
+
+	for age, want := range map[time.Duration]time.Duration{time.Minute: defaultPeriod, 4 * time.Minute: 2 * time.Minute, time.Hour: defaultPeriod} {
+		assert.Equal(t, want, end.Sub(defaultStart(end.Add(-age), end)))
 	}
 }
