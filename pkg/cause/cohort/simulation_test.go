@@ -46,7 +46,7 @@ func (c *call) setResource(key string, value any) {
 func (c *call) harmIf(isHarmed bool, kind cohort.Kind) {
 	switch {
 	case !isHarmed || !c.inFault():
-	case kind == Slow:
+	case kind == cohort.Slow:
 		c.duration += 10 * usualTime
 	default:
 		c.failsIn = "orders"

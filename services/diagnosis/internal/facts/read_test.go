@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
