@@ -126,7 +126,8 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 		}
 
 		for _, s := range fs.model.Knowledge.Symptoms {
-			hasText := s.Text != nil && s.Severity == "" && f.Quote != "" && s.Text.MatchString(f.Quote)
+			matches := func(text string) bool { return text != "" && s.Text.MatchString(text) }
+			hasText := s.Text != nil && s.Severity == "" && (matches(f.Quote) || matches(f.Status))
 			hasMetric := s.Metric != nil && f.Series != nil && s.Metric.MatchString(f.Series.Name)
 
 			if hasText || hasMetric {

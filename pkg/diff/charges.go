@@ -28,9 +28,14 @@ type chargeSite struct {
 	role    summary.Role
 	outcome summary.Outcome
 	status  string
+	// lacksBackend is true for the successful requests to a proxy without client spans that have no span of its backend.
+	lacksBackend bool
 }
 
-func siteOf(r *row) chargeSite { return chargeSite{r.edge, r.Service, r.Role, r.Outcome, r.Status} }
+func siteOf(r *row) chargeSite {
+	isOwnSpan := r.Role == summary.Call && r.Flags&summary.Origin != 0 && r.Callee.Service == "" && r.Peer == summary.Peer{}
+	return chargeSite{r.edge, r.Service, r.Role, r.Outcome, r.Status, isOwnSpan && !r.hasError()}
+}
 
 // charge adds up the unusual harm of one site over its entries.
 type charge struct {
@@ -39,6 +44,8 @@ type charge struct {
 	count, total       float64
 	harm, addedSeconds float64
 }
+
+func (ch *charge) isDelay() bool { return ch.addedSeconds > 0 }
 
 // compareCharges counts the harmed entries by the work in which they fail, or in which they spend most of their time.
 func (c *comparison) compareCharges() {
@@ -140,13 +147,16 @@ func measureCharge(site chargeSite, g, entry, reference *group) charge {
 	usual := reference.where(func(r *row) bool { return r.inBaseline && siteOf(r) == site })
 	scale := ratio(entry.now.Count, reference.before.Count)
 
-	if site.outcome != summary.OK {
-		expected := usual.before.Count * scale
-		if !isUnusual(g.now.Count, expected) {
+	failures := func(count, before float64) charge {
+		if !isUnusual(count, before*scale) {
 			return charge{}
 		}
 
-		return charge{group: *g, count: g.now.Count - expected, total: entry.now.Count, harm: g.now.Count - expected}
+		return charge{group: *g, count: count - before*scale, total: entry.now.Count, harm: count - before*scale}
+	}
+
+	if site.outcome != summary.OK {
+		return failures(g.now.Count, usual.before.Count)
 	}
 
 	timed := reference.where(func(r *row) bool { return r.inBaseline && !r.hasError() && !r.waits() })
@@ -154,6 +164,11 @@ func measureCharge(site chargeSite, g, entry, reference *group) charge {
 
 	if timed.before.Count < minBaselineCount {
 		return charge{}
+	}
+
+	// Such a proxy may report success although it could not reach its backend. Its requests then end at once.
+	if limit := timed.before.Quantile(0.5) / countFactor; site.lacksBackend && g.now.Mean() < limit {
+		return failures(g.now.Count-countAbove(&g.now, limit), usual.before.Count-countAbove(&usual.before, limit))
 	}
 
 	s := measureSlowdown(g, &timed.before)
@@ -193,10 +208,10 @@ func (c *comparison) chargeFact(site chargeSite, ch *charge) *fact.Fact {
 	f.Harm = ch.harm
 	f.Onset = evidence.Time(ch.onset())
 	f.IsJob = ch.largest().Flags&summary.Background != 0 && f.Entity == f.Entry && site.role != summary.Send
-	f.Text = describeCharge(site, ch, f)
+	f.Text = describeCharge(ch, f)
 
 	// A pause of a busy machine delays a few requests.
-	isLasting := site.outcome != summary.OK || ch.now.ActiveSlots() >= minNotableSlots || ch.harm >= minNotableCount
+	isLasting := !ch.isDelay() || ch.now.ActiveSlots() >= minNotableSlots || ch.harm >= minNotableCount
 	f.IsMinor = ch.count < minNotableCount || !isLasting
 	f.Strength = saturate(ch.count, 1)
 
@@ -226,12 +241,12 @@ func chargedSymptom(site chargeSite, ch *charge) *fact.Fact {
 	if site.role == summary.Send {
 		return site.factOf(fact.Lag)
 	}
-	if site.outcome == summary.OK {
+	if ch.isDelay() {
 		return timeFact(top)
 	}
 
-	message := ch.message()
-	if message == summary.Overflow || message == "" {
+	message := ch.where(func(r *row) bool { return r.Template != "" }).message()
+	if message == summary.Overflow {
 		message = statusText(site.status)
 	}
 
@@ -247,6 +262,7 @@ func chargedSymptom(site chargeSite, ch *charge) *fact.Fact {
 
 	f := failureFact(&row{Row: &origin, edge: site.edge}, waited)
 	f.Quote = message
+	f.Status = statusText(site.status)
 	f.FailureRatio = ratio(ch.now.Count, ch.total)
 
 	if waited >= summary.HangTime.Seconds() {
@@ -265,7 +281,7 @@ func statusText(status string) string {
 	return status
 }
 
-func describeCharge(site chargeSite, ch *charge, f *fact.Fact) string {
+func describeCharge(ch *charge, f *fact.Fact) string {
 	name := entity.ServiceName(f.Entry)
 	if names := groupBy(ch.rows, func(r *row) string { return r.Name }).keys; len(names) == 1 && names[0] != "" {
 		name += " (" + names[0] + ")"
@@ -279,7 +295,7 @@ func describeCharge(site chargeSite, ch *charge, f *fact.Fact) string {
 	count := max(1, math.Round(ch.count))
 
 	switch {
-	case site.outcome == summary.OK:
+	case ch.isDelay():
 		added := time.Duration(ch.addedSeconds / ch.count * float64(time.Second)).Round(time.Millisecond)
 		return fmt.Sprintf("In %.0f of the %s %s, %v is added, mostly in %s.", count, several, name, added, placeOf(f))
 	case count == 1:

@@ -32,8 +32,11 @@ func Facts(in *Input, table *identity.Table) ([]*fact.Fact, error) {
 		}
 	}
 
+	// A few harmed requests are noise, unless nothing else is harmed.
+	hasOtherHarm := c.hasTracedHarm() || c.has(func(f *fact.Fact) bool { return f.Source == fact.History && c.isAffected(f.Entity) })
+
 	for _, f := range c.facts {
-		if f.Key == "" {
+		if isNoise := f.Source == fact.Charges && f.IsMinor && hasOtherHarm; f.Key == "" && !isNoise {
 			facts = append(facts, f)
 		}
 	}

@@ -319,6 +319,7 @@ func (c *comparison) failureFinding(f *errorGroup) *Finding {
 	counted.Harm = max(0, finding.harm)
 	counted.Strength = max(0, strengthOf(finding))
 	counted.FailedSeconds = max(c.durationOf(f), f.now.Mean())
+	counted.Status = statusText(top.Status)
 	counted.FailureRatio = ratio(f.now.Count, spans.now.Count)
 	locate(counted, f.current(), fact.Step{Calls: spans.now.Count, Harmed: f.now.Count}, concentration)
 
@@ -341,7 +342,7 @@ func (c *comparison) completeFailure(finding *Finding, errors *errorGroup, relat
 	}
 
 	f.Key = keyOf(f, cmp.Or(related, f.Quote), "")
-	f.Quote = bestQuote(f.Quote, related)
+	f.Quote = cmp.Or(bestQuote(f.Quote, related), f.Status)
 	f.Mentions = idsOf(c.table.Mentions(errors.rows[0].sender, finding.quote))
 
 	// Requests that hang have no spans yet, so their service looks as fast as before.

@@ -7,6 +7,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // The strengths of a silence that nothing else confirms. They are guesses.
@@ -15,7 +16,7 @@ const (
 	harmlessSilenceStrength = 0.2
 	// coincidentSilenceStrength applies if the harm of a caller began at the same time. The two services are then about tied.
 	coincidentSilenceStrength = 0.5
-	// onlySignalStrength applies to an affected service that has no metrics, and whose spans have stopped. Its requests may also hang.
+	// onlySignalStrength applies to an affected service whose spans have stopped, unless it sends metrics. Its requests may also hang.
 	onlySignalStrength = 0.6
 )
 
@@ -25,7 +26,7 @@ func (c *comparison) judgeSilence(silence *fact.Fact, a *activity, signal entity
 	isNamed := slices.Contains(c.Affected, silence.Entity)
 
 	switch {
-	case signal == entity.Traces && !isOfReplica && isNamed && !a.sendsMetrics():
+	case signal == entity.Traces && !isOfReplica && isNamed && !a.sendsMetricsIn(c.Period):
 		silence.Strength = max(silence.Strength, onlySignalStrength)
 	case signal == entity.Traces && !c.isUnanswered(silence.Entity) && !(isOfReplica && c.lacksRequestsOf(a.entity, silence.Replica)):
 		// The replica may only be idle.
@@ -40,9 +41,9 @@ func (c *comparison) judgeSilence(silence *fact.Fact, a *activity, signal entity
 	}
 }
 
-func (a *activity) sendsMetrics() bool {
+func (a *activity) sendsMetricsIn(period summary.Range) bool {
 	for _, r := range a.replicas {
-		if len(r.windows[entity.Metrics]) > 0 {
+		if slices.ContainsFunc(r.windows[entity.Metrics], period.Contains) {
 			return true
 		}
 	}

@@ -70,6 +70,8 @@ type Fact struct {
 	// Quote is an error or a log line, and Mentions lists the other entities whose addresses it has.
 	Quote    string   `json:"quote,omitempty"`
 	Mentions []string `json:"mentions,omitempty"`
+	// Status is the status code of failed spans, such as "HTTP 403".
+	Status string `json:"status,omitempty"`
 	// Step is set if one statement, route, job or span has the symptom.
 	Step *Step `json:"step,omitempty"`
 	// Confined is an entity of which only Version or Replica has the symptom, while others do the same work.
