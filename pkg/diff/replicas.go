@@ -355,9 +355,9 @@ func (c *comparison) reportSilence(a *activity, name string, pauses []pause) {
 		silence.Replica = name
 	}
 
-	c.judgeSilence(silence, a, last.signal)
-
 	finding.facts = []*fact.Fact{silence}
+
+	c.judgeSilence(finding, a, last.signal)
 	c.add(finding)
 }
 

@@ -16,17 +16,20 @@ const (
 	harmlessSilenceStrength = 0.2
 	// coincidentSilenceStrength applies if the harm of a caller began at the same time. The two services are then about tied.
 	coincidentSilenceStrength = 0.5
-	// onlySignalStrength applies to an affected service whose spans have stopped, unless it sends metrics. Its requests may also hang.
+	// onlySignalStrength applies to an affected service that shows nothing but the end of its spans. Its requests may also hang.
 	onlySignalStrength = 0.6
 )
 
 // judgeSilence limits the fact of a pause in a signal to what its witnesses show. The facts of harm must have been counted.
-func (c *comparison) judgeSilence(silence *fact.Fact, a *activity, signal entity.Signal) {
+func (c *comparison) judgeSilence(finding *Finding, a *activity, signal entity.Signal) {
+	silence := finding.facts[0]
 	isOfReplica := silence.Replica != ""
 	isNamed := slices.Contains(c.Affected, silence.Entity)
 
+	isOnlySign := finding.Notable && !isOfReplica && !a.sendsMetricsIn(c.Period) && !c.showsHarm(silence.Entity)
+
 	switch {
-	case signal == entity.Traces && !isOfReplica && isNamed && !a.sendsMetricsIn(c.Period):
+	case signal == entity.Traces && isNamed && isOnlySign:
 		silence.Strength = max(silence.Strength, onlySignalStrength)
 	case signal == entity.Traces && !c.isUnanswered(silence.Entity) && !(isOfReplica && c.lacksRequestsOf(a.entity, silence.Replica)):
 		// The replica may only be idle.

@@ -3,7 +3,6 @@ package explain
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/evidence"
@@ -61,23 +60,6 @@ type Alias struct {
 	Alias string `json:"alias"`
 	// Caller is set if the alias has this meaning only in the calls of one service, as the name of a store without an address has.
 	Caller string `json:"caller,omitempty"`
-}
-
-// MinFactPeriod is the shortest time that is compared with a baseline.
-const MinFactPeriod = 30 * time.Second
-
-// FactPeriod returns the part of a fault whose facts are ranked. After its first minute, that part grows in a few steps,
-// so that a source can keep its answers.
-func FactPeriod(fault evidence.Range) evidence.Range {
-	length := min(max(fault.Duration(), MinFactPeriod), time.Minute)
-
-	for _, step := range []time.Duration{90 * time.Second, 2 * time.Minute, 3 * time.Minute, 5 * time.Minute} {
-		if step <= fault.Duration() {
-			length = step
-		}
-	}
-
-	return evidence.Range{Start: fault.Start, End: fault.Start.Add(length)}
 }
 
 // NewComparison returns the comparison with a result of diff.Facts.

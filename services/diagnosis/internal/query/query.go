@@ -15,6 +15,12 @@ import (
 	"github.com/triflow/triflow/pkg/incident"
 )
 
+// The facts of a fault cover between minPeriod and maxPeriod from its start, unless its leading alert has fired later.
+const (
+	minPeriod = 30 * time.Second
+	maxPeriod = 5 * time.Minute
+)
+
 // Incident is a group of alerts at one time.
 type Incident struct {
 	// Group has the alerts of the incident, and is not empty. Others has the alerts of the other incidents that are open or
@@ -95,13 +101,13 @@ func (i *Incident) Query() explain.Query {
 		}
 	}
 
-	q := explain.Query{Period: explain.FactPeriod(period), Services: affected, Affected: affected, Conditions: i.conditions()}
-	q.IsChronic = i.Group.Lead().Variant == detect.Chronic
+	lead := i.Group.Lead()
+	q := explain.Query{Services: affected, Affected: affected, Conditions: i.conditions(), IsChronic: lead.Variant == detect.Chronic}
 
-	// An earlier symptom, such as an error log, must not end the period before the harm of the requests.
-	if lead := evidence.Time(i.Group.Lead().Start).Add(-i.Lag()); lead.Sub(period.Start) <= incident.SpreadTime {
-		q.Period.End = max(q.Period.End, min(period.End, lead.Add(explain.MinFactPeriod)))
-	}
+	// The period must include the harm for which the leading alert has fired.
+	fired := evidence.Time(max(lead.Fired, lead.Start+minPeriod.Milliseconds())).Add(-i.Lag())
+	end := min(period.End, max(period.Start.Add(maxPeriod), fired))
+	q.Period = evidence.Range{Start: period.Start, End: max(end, period.Start.Add(minPeriod))}
 
 	// The harm elsewhere in the system belongs to another incident, if one pages at the same time.
 	q.IncludesSystem = true
