@@ -116,8 +116,8 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 			kind = fact.Unfinished
 		}
 
-		// Every fault has error logs, so only their texts tell its type.
-		if f.Source != fact.Logs || f.Entity != c.Entity {
+		// Every fault has error logs, so only their texts tell its type, unless they are all of its harm.
+		if f.Source != fact.Logs || f.Entity != c.Entity || f.Harm > 0 {
 			present.add(kind, f)
 		}
 
@@ -126,7 +126,8 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 		}
 
 		for _, s := range fs.model.Knowledge.Symptoms {
-			hasText := s.Text != nil && s.Severity == "" && f.Quote != "" && s.Text.MatchString(f.Quote)
+			matches := func(text string) bool { return text != "" && s.Text.MatchString(text) }
+			hasText := s.Text != nil && s.Severity == "" && (matches(f.Quote) || matches(f.Status))
 			hasMetric := s.Metric != nil && f.Series != nil && s.Metric.MatchString(f.Series.Name)
 
 			if hasText || hasMetric {

@@ -94,3 +94,11 @@ func TestBaselineBesideTheIncidentOfAnotherService(t *testing.T) {
 		})
 	}
 }
+
+func TestDefaultPeriodLeavesABaselineOnANewInstance(t *testing.T) {
+	end := time.Unix(3600, 0)
+
+	for age, want := range map[time.Duration]time.Duration{time.Minute: defaultPeriod, 4 * time.Minute: 2 * time.Minute, time.Hour: defaultPeriod} {
+		assert.Equal(t, want, end.Sub(defaultStart(end.Add(-age), end)))
+	}
+}
