@@ -12,7 +12,7 @@
 - reason: The open incident and the alert are analyzed again.
   paths: ['/incidents/\S+ \.incident\.updateTime', '\.alerts\[\]\.(analysisTime|difference)']
 - reason: The open incident is analyzed again, and the verification of the approved plan continues.
-  fixtures: &numbered ["4", "5", "6", "7", "8", "9", "10", 4-clickhouse, 5-clickhouse, 9-clickhouse, 10-clickhouse]
+  fixtures: &numbered ["4", "5", "6", "7", "8", "9", "10", "11", 4-clickhouse, 5-clickhouse, 9-clickhouse, 10-clickhouse, 11-clickhouse]
   paths:
     - '\.incident\.(impact|anomalies)'
     - '^default \S+ \.remediation\.(updateTime|reason|verification\.signals)'
