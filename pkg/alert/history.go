@@ -33,7 +33,9 @@ type episode struct {
 	Kind           detect.Kind
 	Start, Last    int64
 	// Sizes has the highest test.size of each symptom, by the keys of test.symptoms.
-	Sizes   map[uint64]float64
+	Sizes map[uint64]float64
+	// Size takes the place of Sizes in an episode of format 10, for the symptoms with its Error.
+	Size    float64
 	Returns int
 	// Error is a hash of the most frequent error of the first alert that has ended.
 	Error uint64
@@ -95,7 +97,7 @@ func (h *history) add(t *test) {
 
 		// Daily harm must not raise its own limit, or it could grow from day to day without a page.
 		if t.IsDaily {
-			sizes[symptom] = min(t.size(), h.largestSize(symptom))
+			sizes[symptom] = min(t.size(), h.largestSize(t, symptom))
 		}
 	}
 
@@ -115,12 +117,24 @@ func (h *history) add(t *test) {
 	}
 }
 
-func (h *history) largestSize(symptom uint64) (size float64) {
+func (h *history) largestSize(t *test, symptom uint64) (largest float64) {
 	for _, e := range *h {
-		size = max(size, e.Sizes[symptom])
+		size, _ := e.sizeOf(t, symptom)
+		largest = max(largest, size)
 	}
 
-	return size
+	return largest
+}
+
+// sizeOf returns the size that a symptom of a test had in the episode.
+func (e *episode) sizeOf(t *test, symptom uint64) (size float64, isKnown bool) {
+	if e.Size > 0 && e.concerns(t) && e.Error == t.errorHash() {
+		return e.Size, true
+	}
+
+	size, isKnown = e.Sizes[symptom]
+
+	return size, isKnown
 }
 
 // episodeOf returns the episode that overlaps a test, which it adds if necessary.
@@ -165,7 +179,7 @@ func (e *episode) covers(t *test) bool {
 	for symptom, count := range t.symptoms() {
 		total += count
 
-		if size, isKnown := e.Sizes[symptom]; !isKnown || t.size() > dailyFactor*size {
+		if size, isKnown := e.sizeOf(t, symptom); !isKnown || t.size() > dailyFactor*size {
 			uncovered += count
 		}
 	}
