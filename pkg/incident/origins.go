@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/detect"
 )
 
@@ -64,7 +65,14 @@ func (g Group) WithoutOrigins(ids []string) Group {
 	return rest
 }
 
-// isWait reports whether the requests of an alert with an origin are slow, or fail only after some time.
+// isWait reports whether the requests of an alert with an origin are slow, or fail after some time and give no other reason.
 func isWait(a *alert.Alert) bool {
-	return a.Kind == detect.Slow || a.Total.AddedSeconds >= minWaitSeconds*max(1, a.Total.Harmed)
+	if a.Kind == detect.Slow {
+		return true
+	}
+
+	errors := a.Errors()
+	givesReason := len(errors) > 0 && fact.Specificity(errors[0].Template) == fact.ReasonText
+
+	return !givesReason && a.Total.AddedSeconds >= minWaitSeconds*max(1, a.Total.Harmed)
 }

@@ -50,6 +50,9 @@ func TestSlowdownAndImmediateFailuresDoNotExplainEachOther(t *testing.T) {
 	const timeoutSeconds = 5
 
 	failed.Total.AddedSeconds = timeoutSeconds * failed.Total.Harmed
+	assert.Equal(t, []string{"orders"}, Group{slow, failed}.OtherOrigins("postgres", shopGraph), "the error gives another reason")
+
+	failed.Parts[0].Template = "context deadline exceeded"
 	assert.Empty(t, Group{slow, failed}.OtherOrigins("postgres", shopGraph))
 }
 
