@@ -251,7 +251,7 @@ func (c testCase) parse() (*diagnosisv1.IncidentMessage, *opinion.Prompt, error)
 		return nil, nil, fmt.Errorf("%s: %w", keyFile, err)
 	}
 
-	prompt, err := opinion.NewPrompt(&diagnosisv1.Incident{Difference: page.GetDifference()})
+	prompt, err := opinion.NewPrompt(opinion.AtPage(page))
 	if errors.Is(err, opinion.ErrNoFacts) {
 		return page, nil, nil
 	}
