@@ -92,6 +92,10 @@ type facts struct {
 // spanNoise is the harm, in requests, that the spans of a healthy system show.
 const spanNoise = 2
 
+func mayBeNoise(f *fact.Fact) bool {
+	return f.Source == fact.Spans || f.Source == fact.Charges && f.IsMinor
+}
+
 func newFacts(in Input, m Model) *facts {
 	m.Knowledge = cmp.Or(m.Knowledge, knowledge.Default())
 	fs := &facts{Input: in, model: m, shares: map[*fact.Fact]float64{}, isUsed: map[string]bool{}}
@@ -105,14 +109,14 @@ func newFacts(in Input, m Model) *facts {
 	// The spans count the same requests as the other facts, so each side has one vote.
 	totals := map[bool]float64{true: spanNoise}
 	for _, f := range in.Facts {
-		totals[f.Source == fact.Spans] += f.Harm * f.Strength
+		totals[mayBeNoise(f)] += f.Harm * f.Strength
 	}
 
 	var votes float64
 
 	for _, f := range in.Facts {
 		if f.Harm*f.Strength > 0 {
-			fs.shares[f] = f.Harm * f.Strength / totals[f.Source == fact.Spans]
+			fs.shares[f] = f.Harm * f.Strength / totals[mayBeNoise(f)]
 			votes += fs.shares[f]
 		}
 	}

@@ -116,6 +116,10 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 			kind = fact.Unfinished
 		}
 
+		if kind == fact.CallLatency || kind == fact.Transit {
+			kind = fs.symptomOfSlowCalls(f)
+		}
+
 		// Every fault has error logs, so only their texts tell its type, unless they are all of its harm.
 		if f.Source != fact.Logs || f.Entity != c.Entity || f.Harm > 0 {
 			present.add(kind, f)
@@ -146,6 +150,24 @@ func (fs *facts) isBlockedButRunning(calls *fact.Fact) bool {
 	}
 
 	return calls.Hangs() && fs.Entities[calls.Entity].SendsMetrics && !slices.ContainsFunc(fs.Facts, isDown)
+}
+
+// symptomOfSlowCalls returns the symptom of slow calls. If their target has stopped sending telemetry, their time is no queueing.
+// They are then unanswered if their caller gives up. Otherwise only the telemetry may be missing.
+func (fs *facts) symptomOfSlowCalls(slow *fact.Fact) fact.Symptom {
+	ofTarget := fs.where(func(f *fact.Fact) bool { return f.Entity == slow.Entity && f.IsClear() })
+	isSilence := func(f *fact.Fact) bool {
+		return f.Source == fact.Metrics && f.Symptom == fact.Silence && f.Replica == ""
+	}
+
+	switch {
+	case !slices.ContainsFunc(ofTarget, isSilence):
+		return slow.Symptom
+	case slices.ContainsFunc(ofTarget, (*fact.Fact).Hangs):
+		return fact.Unanswered
+	}
+
+	return fact.CallLatency
 }
 
 // hasSlowCalls reports whether the delays of the calls from a service to an entity without spans have a relevant part of the harm.

@@ -53,31 +53,26 @@ func (c *comparison) compareCharges() {
 
 	bySite := map[chargeSite]*charge{}
 	rows := c.selectCharges()
-
-	// A request that ends before it is routed has another name, but its usual path.
-	isServed := map[entryKey]bool{}
-
-	for _, r := range rows {
-		if r.inBaseline && !r.hasError() {
-			isServed[entryKey{service: r.Service, name: r.Name}] = true
-			isServed[entryKey{service: r.Service, detail: r.Detail}] = r.Detail != ""
-		}
-	}
-
-	named := groupBy(rows, func(r *row) entryKey { return entryKey{service: r.Service, name: r.Name} })
+	byName := groupBy(rows, func(r *row) entryKey { return entryKey{service: r.Service, name: r.Name} })
+	byPath := groupBy(rows, func(r *row) entryKey { return entryKey{service: r.Service, detail: r.Detail} })
 
 	for key, entry := range groupBy(rows, entryOf).all {
-		// A path with few requests in the baseline is compared with all paths of its name.
+		// A request that ends before it is routed has another name, but its usual path. A rare path is compared with its route.
 		reference := entry
-		if entry.before.Count < minBaselineCount {
-			reference = named.get(entryKey{service: key.service, name: key.name})
+		if reference.before.Count < minBaselineCount && key.detail != "" {
+			reference = byPath.get(entryKey{service: key.service, detail: key.detail})
 		}
 
-		// Scanners try paths that were never served.
-		isKnown := isServed[entryKey{service: key.service, detail: key.detail}] || isServed[entryKey{service: key.service, name: key.name}] && strings.Contains(key.name, "/")
+		isServed := slices.ContainsFunc(reference.rows, isUsualSuccess)
+
+		if reference.before.Count < minBaselineCount {
+			reference = byName.get(entryKey{service: key.service, name: key.name})
+			isServed = isServed || strings.Contains(key.name, "/") && slices.ContainsFunc(reference.rows, isUsualSuccess)
+		}
 
 		for site, g := range groupBy(entry.current(), siteOf).all {
-			if site.outcome == summary.Rejected && !isKnown && c.hasBaseline() || !c.isCharged(site) {
+			// Scanners try paths that were never served.
+			if site.outcome == summary.Rejected && !isServed || !c.isCharged(site) {
 				continue
 			}
 
@@ -99,6 +94,8 @@ func (c *comparison) compareCharges() {
 		c.facts = append(c.facts, c.chargeFact(site, bySite[site]))
 	}
 }
+
+func isUsualSuccess(r *row) bool { return r.inBaseline && !r.hasError() }
 
 // selectCharges returns the charges of the selected routes. The edge of each row is the charged work.
 func (c *comparison) selectCharges() (rows []*row) {
@@ -159,7 +156,7 @@ func measureCharge(site chargeSite, g, entry, reference *group) charge {
 		return failures(g.now.Count, usual.before.Count)
 	}
 
-	timed := reference.where(func(r *row) bool { return r.inBaseline && !r.hasError() && !r.waits() })
+	timed := reference.where(func(r *row) bool { return isUsualSuccess(r) && !r.waits() })
 	g = g.where(func(r *row) bool { return !r.waits() })
 
 	if timed.before.Count < minBaselineCount {
@@ -211,8 +208,8 @@ func (c *comparison) chargeFact(site chargeSite, ch *charge) *fact.Fact {
 	f.Text = describeCharge(ch, f)
 
 	// A pause of a busy machine delays a few requests.
-	isLasting := !ch.isDelay() || ch.now.ActiveSlots() >= minNotableSlots || ch.harm >= minNotableCount
-	f.IsMinor = ch.count < minNotableCount || !isLasting
+	isTypical := 2*ch.count >= ch.total && ch.now.ActiveSlots() >= minNotableSlots
+	f.IsMinor = ch.count < minNotableCount || ch.harm < minNotableCount && !isTypical
 	f.Strength = saturate(ch.count, 1)
 
 	if f.IsMinor && len(c.Affected) == 0 {

@@ -1,13 +1,12 @@
 package diff
 
 import (
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
-	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/entity"
 )
 
 // Condition is a state of an entity that no comparison of two periods can count. It is bad whatever the baseline has, or it needs
@@ -28,6 +27,8 @@ type Condition struct {
 const (
 	// noticeStrength is the strength of a bad state that pages nobody.
 	noticeStrength = 0.5
+	// stoppedStrength is the strength of the silence of a service whose requests have stopped. They may also hang.
+	stoppedStrength = 0.6
 	// maxStateLead is how long before a period the condition of an entity that is not affected may begin and still explain it.
 	// Large systems always have some chronic states.
 	maxStateLead = 15 * time.Minute
@@ -45,8 +46,13 @@ func (c *comparison) reportConditions() {
 			Onset: evidence.Time(condition.Start), Text: condition.Text, Quote: condition.Quote,
 		}
 
-		if condition.IsNotice && condition.Source == fact.State {
+		switch {
+		case condition.IsNotice && condition.Source == fact.State:
 			f.Strength = noticeStrength
+		case f.Symptom == fact.Silence && c.sendsMetrics(f.Entity): // it runs
+			f.Symptom = fact.TrafficDown
+		case f.Symptom == fact.Silence:
+			f.Strength = stoppedStrength
 		}
 
 		isRepeated := func(other *fact.Fact) bool {
@@ -59,6 +65,18 @@ func (c *comparison) reportConditions() {
 	}
 }
 
+// sendsMetrics reports whether an entity has sent metrics in the period.
+func (c *comparison) sendsMetrics(id string) bool {
+	return slices.ContainsFunc(c.Senders, func(s Sender) bool {
+		return s.Signal == entity.Metrics && slices.ContainsFunc(s.Windows, c.Period.Contains) && c.table.Sender(s.Service.ID(), s.Replica()).ID() == id
+	})
+}
+
+// hasChangedHistory reports whether an affected entity differs from its longer past.
+func (c *comparison) hasChangedHistory() bool {
+	return c.has(func(f *fact.Fact) bool { return f.Source == fact.History && c.isAffected(f.Entity) })
+}
+
 // isRelevant reports whether a known relation or the time connects a condition with the affected entities.
 func (c *comparison) isRelevant(condition Condition) bool {
 	lead := time.Duration(c.Period.Start-condition.Start) * time.Millisecond
@@ -69,7 +87,5 @@ func (c *comparison) isRelevant(condition Condition) bool {
 		return true
 	}
 
-	return slices.ContainsFunc(c.table.Entities(), func(e *identity.Entity) bool {
-		return c.isAffected(e.ID()) && slices.Contains(idsOf(slices.Collect(maps.Keys(e.Dependencies))), condition.Entity)
-	})
+	return slices.ContainsFunc(c.Affected, func(id string) bool { return slices.Contains(c.dependenciesOf(id), condition.Entity) })
 }

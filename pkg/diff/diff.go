@@ -219,8 +219,8 @@ func (c *comparison) compare() error {
 	c.reportLogs(logs)
 	c.compareStalls()
 	c.compareCharges()
-	c.compareRequestMetrics()
 	c.reportConditions()
+	c.compareRequestMetrics()
 	c.reportChanges()
 
 	if c.hasBaseline() {
@@ -285,12 +285,12 @@ func (c *comparison) scale() float64 {
 }
 
 // settledShare returns the part of the period whose telemetry has arrived. Absence is evidence only in that part, which excludes
-// the outages after which the telemetry has resumed.
+// the outages after which the telemetry has resumed for some time. A system that stays down may still send a late export.
 func (c *comparison) settledShare() float64 {
 	millis := c.dataEnd() - c.Period.Start
 
 	for _, lost := range c.losses.outages {
-		if lost.End < c.dataEnd() {
+		if lost.End+sliceTime.Milliseconds() <= c.dataEnd() {
 			millis -= max(0, lost.End-max(lost.Start, c.Period.Start))
 		}
 	}

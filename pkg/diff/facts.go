@@ -33,7 +33,7 @@ func Facts(in *Input, table *identity.Table) ([]*fact.Fact, error) {
 	}
 
 	// A few harmed requests are noise, unless nothing else is harmed.
-	hasOtherHarm := c.hasTracedHarm() || c.has(func(f *fact.Fact) bool { return f.Source == fact.History && c.isAffected(f.Entity) })
+	hasOtherHarm := c.hasTracedHarm() || c.hasChangedHistory()
 
 	for _, f := range c.facts {
 		if isNoise := f.Source == fact.Charges && f.IsMinor && hasOtherHarm; f.Key == "" && !isNoise {
@@ -122,25 +122,39 @@ func (c *comparison) mentionsOf(f *fact.Fact) []string {
 		return ids
 	}
 
-	authorID := cmp.Or(f.Caller, f.Entity)
+	author := cmp.Or(f.Caller, f.Entity)
 
-	for _, author := range c.table.Find(authorID) {
-		for _, used := range slices.SortedFunc(maps.Keys(author.Dependencies), identity.Compare) {
-			id := used.ID()
-			works := func(w *fact.Fact) bool { return w.Symptom == fact.Working && w.Caller == authorID && w.Entity == id }
+	for _, id := range c.dependenciesOf(author) {
+		works := func(w *fact.Fact) bool { return w.Symptom == fact.Working && w.Caller == author && w.Entity == id }
 
-			if author.ID() == authorID && id != f.Entity && !slices.Contains(ids, id) && names(f, used, ids) && !c.has(works) {
-				ids = append(ids, id)
-			}
+		if id != f.Entity && !slices.Contains(ids, id) && names(f, id, ids) && !c.has(works) {
+			ids = append(ids, id)
 		}
 	}
 
 	return ids
 }
 
+// dependenciesOf returns the sorted IDs of the entities that the table or the request metrics show an entity to use.
+func (c *comparison) dependenciesOf(id string) (ids []string) {
+	for _, e := range c.table.Find(id) {
+		if e.ID() == id {
+			ids = idsOf(slices.Collect(maps.Keys(e.Dependencies)))
+		}
+	}
+
+	for i := range c.Metrics {
+		if m := &c.Metrics[i]; m.Entity == id && m.Peer != "" {
+			ids = append(ids, m.Peer)
+		}
+	}
+
+	return slices.Compact(slices.Sorted(slices.Values(ids)))
+}
+
 // names reports whether the quote of a fact has the host or the product of an entity. mentioned has the IDs that it is known to name.
-func names(f *fact.Fact, e *identity.Entity, mentioned []string) bool {
-	system, host, _ := strings.Cut(e.Name, "@")
+func names(f *fact.Fact, id string, mentioned []string) bool {
+	system, host, _ := strings.Cut(entity.ServiceName(id), "@")
 	isBroker := func(other string) bool { return entity.ServiceName(other) == system }
 
 	switch {
@@ -150,7 +164,7 @@ func names(f *fact.Fact, e *identity.Entity, mentioned []string) bool {
 		return true
 	case f.Caller != "" && strings.HasPrefix(entity.ServiceName(f.Entity), system+"@"):
 		return false // the error of a call names the product of its own target
-	case e.Kind == entity.Queue && slices.ContainsFunc(mentioned, isBroker):
+	case slices.ContainsFunc(mentioned, isBroker):
 		return false // the error is about the broker, and not about one of its queues
 	}
 

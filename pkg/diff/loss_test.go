@@ -159,7 +159,7 @@ func TestRequestsDoNotFallWhileTheirTelemetryIsLost(t *testing.T) {
 	web := exporter{service: "web", replica: "a", signal: entity.Traces, every: 5 * time.Second}
 	worker := exporter{service: "worker", replica: "a", signal: entity.Traces, every: 5 * time.Second}
 
-	for lostUntil, wantFall := range map[time.Duration]bool{0: true, 45 * time.Second: false} {
+	for lostUntil, wantFall := range map[time.Duration]bool{0: true, 35 * time.Second: false} {
 		s := newShop()
 		s.Senders = []Sender{web.lacks(0, lostUntil).sender(periodEnd), worker.lacks(0, lostUntil).sender(periodEnd)}
 		s.job.perMinute /= 5

@@ -355,9 +355,9 @@ func (c *comparison) reportSilence(a *activity, name string, pauses []pause) {
 		silence.Replica = name
 	}
 
-	finding.facts = []*fact.Fact{silence}
+	c.judgeSilence(silence, a, last.signal)
 
-	c.judgeSilence(finding, a, last.signal)
+	finding.facts = []*fact.Fact{silence}
 	c.add(finding)
 }
 

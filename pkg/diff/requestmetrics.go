@@ -23,7 +23,7 @@ type measuredSite struct {
 // compareRequestMetrics counts the harm that only request metrics show. Several series measure the same requests, so the largest
 // rise of each site counts. That factor falls from a callee to its callers, whose usual latency includes the latency of the callee.
 func (c *comparison) compareRequestMetrics() {
-	if !c.hasBaseline() || c.hasTracedHarm() {
+	if !c.hasBaseline() || c.hasTracedHarm() || c.hasChangedHistory() {
 		return
 	}
 
@@ -45,6 +45,11 @@ func (c *comparison) compareRequestMetrics() {
 
 		site := measuredSiteOf(m)
 		if site.symptom == "" || !c.isAffected(site.entity) && !c.isAffected(site.caller) || slices.Contains(c.Explained, site.entity) {
+			continue
+		}
+
+		// A service with spans has few request metrics, and many others with similar names.
+		if m.Meaning.Guessed() && c.table.Sender(m.Service, m.Replica).IsTraced {
 			continue
 		}
 

@@ -7,7 +7,6 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
-	"github.com/triflow/triflow/pkg/summary"
 )
 
 // The strengths of a silence that nothing else confirms. They are guesses.
@@ -16,21 +15,14 @@ const (
 	harmlessSilenceStrength = 0.2
 	// coincidentSilenceStrength applies if the harm of a caller began at the same time. The two services are then about tied.
 	coincidentSilenceStrength = 0.5
-	// onlySignalStrength applies to an affected service that shows nothing but the end of its spans. Its requests may also hang.
-	onlySignalStrength = 0.6
 )
 
 // judgeSilence limits the fact of a pause in a signal to what its witnesses show. The facts of harm must have been counted.
-func (c *comparison) judgeSilence(finding *Finding, a *activity, signal entity.Signal) {
-	silence := finding.facts[0]
+func (c *comparison) judgeSilence(silence *fact.Fact, a *activity, signal entity.Signal) {
 	isOfReplica := silence.Replica != ""
 	isNamed := slices.Contains(c.Affected, silence.Entity)
 
-	isOnlySign := finding.Notable && !isOfReplica && !a.sendsMetricsIn(c.Period) && !c.showsHarm(silence.Entity)
-
 	switch {
-	case signal == entity.Traces && isNamed && isOnlySign:
-		silence.Strength = max(silence.Strength, onlySignalStrength)
 	case signal == entity.Traces && !c.isUnanswered(silence.Entity) && !(isOfReplica && c.lacksRequestsOf(a.entity, silence.Replica)):
 		// The replica may only be idle.
 		silence.Symptom = fact.TrafficDown
@@ -42,16 +34,6 @@ func (c *comparison) judgeSilence(finding *Finding, a *activity, signal entity.S
 	default: // the service continues without harm, as after a scale-down
 		silence.Strength = min(silence.Strength, harmlessSilenceStrength)
 	}
-}
-
-func (a *activity) sendsMetricsIn(period summary.Range) bool {
-	for _, r := range a.replicas {
-		if slices.ContainsFunc(r.windows[entity.Metrics], period.Contains) {
-			return true
-		}
-	}
-
-	return false
 }
 
 // isUnanswered reports whether calls to an entity get no answer.
@@ -84,7 +66,7 @@ func (c *comparison) showsHarm(id string) bool {
 // the silent replica are harmed.
 func (c *comparison) coincidesWithHarmOfCaller(silence *fact.Fact) bool {
 	return c.has(func(f *fact.Fact) bool {
-		calls := func(m Metric) bool { return m.Entity == f.Entity && m.Peer == silence.Entity }
-		return f.Harm > 0 && f.Onset.Sub(silence.Onset).Abs() <= evidence.MaxSpread && slices.ContainsFunc(c.Metrics, calls)
+		beginsTogether := f.Harm > 0 && f.Onset.Sub(silence.Onset).Abs() <= evidence.MaxSpread
+		return beginsTogether && slices.Contains(c.dependenciesOf(f.Entity), silence.Entity)
 	})
 }

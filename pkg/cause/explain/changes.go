@@ -80,7 +80,7 @@ func (c *inquiry) onsetPrecision() time.Duration {
 	switch {
 	case len(c.Affected) == 0:
 		return c.Fault.Duration()
-	case slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool { return f.IsTracedHarm() && !f.IsMinor }), c.hasCharges():
+	case slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool { return f.IsTracedHarm() && !f.IsMinor }):
 		return 2 * evidence.Resolution
 	}
 

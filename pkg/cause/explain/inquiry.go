@@ -212,7 +212,7 @@ func oneIf(condition bool) float64 {
 }
 
 func (c *inquiry) hasCharges() bool {
-	return slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool { return f.Source == fact.Charges && f.IsClear() })
+	return slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool { return f.Source == fact.Charges && f.IsClear() && !f.IsMinor })
 }
 
 // sortedIDs returns the distinct IDs that are not empty.

@@ -13,14 +13,14 @@ import (
 
 // countedKinds has the kinds of alerts whose harm package diff counts itself, or that are no harm of the system.
 var countedKinds = []detect.Kind{
-	detect.Failed, detect.Rejected, detect.Degraded, detect.Unanswered, detect.Slow, detect.Unfinished, detect.Silence,
+	detect.Failed, detect.Rejected, detect.Degraded, detect.Unanswered, detect.Slow, detect.Unfinished,
 	detect.FailingWork, detect.SilentReplica, detect.MoreCalls, detect.NewErrorLog, detect.LostTelemetry,
 }
 
 // historySymptoms has the symptom of each kind of alert that needs a longer past than a baseline has.
 var historySymptoms = map[detect.Kind]fact.Symptom{
-	detect.Missing: fact.TrafficDown, detect.StoppedWork: fact.TrafficDown, detect.SkippedCall: fact.CodePath,
-	detect.LostContext: fact.LostContext, detect.Backlog: fact.Lag, detect.HighCPU: fact.CPU, detect.HighMemory: fact.Memory,
+	detect.Silence: fact.Silence, detect.Missing: fact.TrafficDown, detect.StoppedWork: fact.TrafficDown,
+	detect.SkippedCall: fact.CodePath, detect.LostContext: fact.LostContext, detect.Backlog: fact.Lag, detect.HighCPU: fact.CPU, detect.HighMemory: fact.Memory,
 }
 
 // isState reports whether the kind of an alert is the symptom of a bad state.

@@ -115,7 +115,7 @@ func (i *Incident) Query() explain.Query {
 	for _, g := range i.Others {
 		if other := (Incident{Group: g, Time: i.Time}); g.Pages() && other.Fault().Overlaps(q.Period) {
 			q.IncludesSystem = false
-			q.Explained = append(q.Explained, i.foreignOwners(g)...)
+			q.Explained = sortedIDs(append(q.Explained, i.foreignOwners(g)...))
 		}
 	}
 
