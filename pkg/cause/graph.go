@@ -84,7 +84,7 @@ func (fs *facts) causalGraph(precedences map[edge]*fact.Fact) *causalGraph {
 
 // causesOf returns the entities that may directly cause the harm of a fact, each with a strength.
 func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
-	causes := map[string]float64{}
+	causes := fs.callsBehind(harm)
 	isReport := harm.Symptom == fact.ErrorLogs && slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
 		return f.Entity == harm.Entity && f.IsClear() && fs.reportsOthers(f)
 	})
@@ -134,6 +134,29 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 	}
 
 	return causes
+}
+
+// callsBehind returns the dependencies that explain a charge to the own work of a service, each with its part of the same harm in
+// the spans of that service. A request is charged for its longest wait, which need not be the wait that has grown. And a service
+// may answer with an error of its own after a call has failed.
+func (fs *facts) callsBehind(charge *fact.Fact) map[string]float64 {
+	parts := map[string]float64{}
+	if charge.Source != fact.Charges || charge.Caller != "" {
+		return parts
+	}
+
+	isSameHarm := func(f *fact.Fact) bool {
+		return f.Source == fact.Spans && f.IsDelay() == charge.IsDelay() && cmp.Or(f.Caller, f.Entity) == charge.Entity
+	}
+	total := fs.shareOf(isSameHarm)
+
+	for _, f := range fs.where(isSameHarm) {
+		if f.Caller != "" && f.IsClear() && total > 0 {
+			parts[f.Entity] += strongEdge * fs.shares[f] / total
+		}
+	}
+
+	return parts
 }
 
 // stopsMessages reports whether a harm is that requests lack a call, and another fact that their messages to a queue have stopped.

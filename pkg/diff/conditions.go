@@ -20,8 +20,8 @@ type Condition struct {
 	Start  int64
 	// Text is one sentence, and Quote an optional log line.
 	Text, Quote string
-	// IsNotice is true if the condition alone pages nobody.
-	IsNotice bool
+	// IsNotice is true if the condition alone pages nobody. IsHarm is true if it is to be explained, unless requests are harmed.
+	IsNotice, IsHarm bool
 }
 
 const (
@@ -36,6 +36,8 @@ const (
 
 // reportConditions adds the conditions of the affected entities, and the conditions that may explain their harm.
 func (c *comparison) reportConditions() {
+	hasTracedHarm := c.hasTracedHarm()
+
 	for _, condition := range c.Conditions {
 		if !c.isRelevant(condition) {
 			continue
@@ -44,6 +46,10 @@ func (c *comparison) reportConditions() {
 		f := &fact.Fact{
 			Source: condition.Source, Symptom: condition.Symptom, Entity: condition.Entity, Strength: 1,
 			Onset: evidence.Time(condition.Start), Text: condition.Text, Quote: condition.Quote,
+		}
+
+		if condition.IsHarm && !hasTracedHarm {
+			f.Harm = 1
 		}
 
 		switch {
@@ -56,7 +62,7 @@ func (c *comparison) reportConditions() {
 		}
 
 		isRepeated := func(other *fact.Fact) bool {
-			return other.Source == f.Source && other.Symptom == f.Symptom && other.Entity == f.Entity
+			return other.Source == f.Source && other.Symptom == f.Symptom && other.Entity == f.Entity && other.Harm >= f.Harm
 		}
 
 		if !c.has(isRepeated) {
@@ -70,11 +76,6 @@ func (c *comparison) sendsMetrics(id string) bool {
 	return slices.ContainsFunc(c.Senders, func(s Sender) bool {
 		return s.Signal == entity.Metrics && slices.ContainsFunc(s.Windows, c.Period.Contains) && c.table.Sender(s.Service.ID(), s.Replica()).ID() == id
 	})
-}
-
-// hasChangedHistory reports whether an affected entity differs from its longer past.
-func (c *comparison) hasChangedHistory() bool {
-	return c.has(func(f *fact.Fact) bool { return f.Source == fact.History && c.isAffected(f.Entity) })
 }
 
 // isRelevant reports whether a known relation or the time connects a condition with the affected entities.

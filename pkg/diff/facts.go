@@ -33,7 +33,7 @@ func Facts(in *Input, table *identity.Table) ([]*fact.Fact, error) {
 	}
 
 	// A few harmed requests are noise, unless nothing else is harmed.
-	hasOtherHarm := c.hasTracedHarm() || c.hasChangedHistory()
+	hasOtherHarm := c.hasTracedHarm() || c.hasHarmIn(fact.History) || c.hasHarmIn(fact.State)
 
 	for _, f := range c.facts {
 		if isNoise := f.Source == fact.Charges && f.IsMinor && hasOtherHarm; f.Key == "" && !isNoise {
@@ -86,17 +86,20 @@ func (c *comparison) hasTracedHarm() bool {
 	})
 }
 
-// countOtherHarm counts the states, absences and error logs of the affected entities as their harm, unless requests are harmed.
+func (c *comparison) hasHarmIn(source fact.Source) bool {
+	return c.has(func(f *fact.Fact) bool { return f.Source == source && f.Harm > 0 })
+}
+
+// countOtherHarm counts the absences and error logs of the affected entities as their harm, unless requests are harmed.
 // They then only explain that harm.
 func (c *comparison) countOtherHarm() {
 	if c.hasTracedHarm() {
 		return
 	}
 
-	hasMeasuredHarm := c.has(func(f *fact.Fact) bool { return f.Source == fact.Metrics && f.Harm > 0 })
+	hasMeasuredHarm := c.hasHarmIn(fact.Metrics)
 
 	for _, f := range c.facts {
-		isCondition := f.Source == fact.State || f.Source == fact.History
 		isAbsence := f.Symptom == fact.Silence || f.Symptom == fact.TrafficDown && f.Caller == ""
 		isLog := f.Symptom == fact.ErrorLogs && !hasMeasuredHarm
 
@@ -106,7 +109,7 @@ func (c *comparison) countOtherHarm() {
 		// Healthy systems have minor differences, so those count only for an entity that is known to be affected.
 		isRelevant := f.IsClear() && (slices.Contains(c.Affected, f.Entity) || len(c.Affected) == 0 && (!f.IsMinor || isSaturation))
 
-		if isRelevant && (isCondition || isAbsence || isLog || isSaturation) {
+		if isRelevant && f.Key != "" && (isAbsence || isLog || isSaturation) {
 			f.Harm = 1
 		}
 	}

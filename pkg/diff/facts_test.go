@@ -120,7 +120,7 @@ func TestBadStateIsTheHarmUnlessRequestsAreHarmed(t *testing.T) {
 	s := newShop()
 	s.Affected = []string{"web"}
 	s.Conditions = []Condition{
-		{Entity: "web", Symptom: "crash_loop", Source: fact.State, Start: periodStart},
+		{Entity: "web", Symptom: "crash_loop", Source: fact.State, Start: periodStart, IsHarm: true},
 		{Entity: "unrelated", Symptom: "full_disk", Source: fact.State, Start: periodStart - 10*minute},
 	}
 

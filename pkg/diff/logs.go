@@ -126,8 +126,8 @@ func (c *comparison) reportLogs(found []*errorGroup) {
 			finding.Row.Tone = ToneNeutral
 		}
 
-		// An access log only repeats the responses of its sender.
-		if source.outcome != summary.OK {
+		// An access log only repeats the responses of its sender, unless that has no spans.
+		if source.outcome != summary.OK || source.status != "" && !source.sender.IsTraced && c.isAffected(source.sender.ID()) {
 			finding.facts = []*fact.Fact{{
 				Symptom: fact.ErrorLogs, Entity: source.sender.ID(), Strength: max(0, finding.weight/weightErrorLog*saturate(excess, 1)),
 				Quote: f.text, Mentions: idsOf(finding.Entities[1:]),

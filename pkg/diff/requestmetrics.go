@@ -23,7 +23,7 @@ type measuredSite struct {
 // compareRequestMetrics counts the harm that only request metrics show. Several series measure the same requests, so the largest
 // rise of each site counts. That factor falls from a callee to its callers, whose usual latency includes the latency of the callee.
 func (c *comparison) compareRequestMetrics() {
-	if !c.hasBaseline() || c.hasTracedHarm() || c.hasChangedHistory() {
+	if !c.hasBaseline() || c.hasTracedHarm() || c.hasHarmIn(fact.History) {
 		return
 	}
 

@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/diff"
+	"github.com/triflow/triflow/pkg/entity"
 )
 
 // countedKinds has the kinds of alerts whose harm package diff counts itself, or that are no harm of the system.
@@ -32,7 +33,10 @@ func isState(a *alert.Alert) bool {
 func (i *Incident) conditions() (all []diff.Condition) {
 	for _, a := range i.Group {
 		if a.OwnerID != "" && !slices.Contains(countedKinds, a.Kind) {
-			all = append(all, conditionOf(a))
+			own := conditionOf(a)
+			own.IsHarm = a.Pages() || !i.Group.Pages()
+
+			all = append(all, own)
 		}
 	}
 
@@ -69,6 +73,10 @@ func conditionOf(a *alert.Alert) diff.Condition {
 		c.Entity = cmp.Or(a.ClientID, a.OwnerID)
 		c.Symptom = historySymptoms[a.Kind]
 		c.Source = fact.History
+	}
+
+	if a.Kind == detect.LostContext && c.Text == "" {
+		c.Text = "The services that " + entity.ServiceName(c.Entity) + " calls start new traces."
 	}
 
 	return c
