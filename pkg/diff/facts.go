@@ -97,11 +97,9 @@ func (c *comparison) countOtherHarm() {
 		return
 	}
 
-	hasMeasuredHarm := c.hasHarmIn(fact.Metrics)
-
 	for _, f := range c.facts {
 		isAbsence := f.Symptom == fact.Silence || f.Symptom == fact.TrafficDown && f.Caller == ""
-		isLog := f.Symptom == fact.ErrorLogs && !hasMeasuredHarm
+		isLog := f.Symptom == fact.ErrorLogs
 
 		// Saturation is harm even if no request shows it yet.
 		isSaturation := f.Symptom == fact.CPU && f.Strength == 1
