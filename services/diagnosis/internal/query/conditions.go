@@ -9,25 +9,29 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/diff"
+	"github.com/triflow/triflow/pkg/entity"
 )
 
 // countedKinds has the kinds of alerts whose harm package diff counts itself, or that are no harm of the system.
 var countedKinds = []detect.Kind{
-	detect.Failed, detect.Rejected, detect.Degraded, detect.Unanswered, detect.Slow, detect.Unfinished, detect.Silence,
+	detect.Failed, detect.Rejected, detect.Degraded, detect.Unanswered, detect.Slow, detect.Unfinished,
 	detect.FailingWork, detect.SilentReplica, detect.MoreCalls, detect.NewErrorLog, detect.LostTelemetry,
 }
 
 // historySymptoms has the symptom of each kind of alert that needs a longer past than a baseline has.
 var historySymptoms = map[detect.Kind]fact.Symptom{
-	detect.Missing: fact.TrafficDown, detect.StoppedWork: fact.TrafficDown, detect.SkippedCall: fact.CodePath,
-	detect.LostContext: fact.LostContext, detect.Backlog: fact.Lag, detect.HighCPU: fact.CPU, detect.HighMemory: fact.Memory,
+	detect.Silence: fact.Silence, detect.Missing: fact.TrafficDown, detect.StoppedWork: fact.TrafficDown,
+	detect.SkippedCall: fact.CodePath, detect.LostContext: fact.LostContext, detect.Backlog: fact.Lag, detect.HighCPU: fact.CPU, detect.HighMemory: fact.Memory,
 }
 
 // conditions returns the conditions among the alerts of i, and the bad states of other incidents that hold during its harm.
 func (i *Incident) conditions() (all []diff.Condition) {
 	for _, a := range i.Group {
 		if a.OwnerID != "" && !slices.Contains(countedKinds, a.Kind) {
-			all = append(all, conditionOf(a))
+			own := conditionOf(a)
+			own.IsHarm = a.Pages() || !i.Group.Pages()
+
+			all = append(all, own)
 		}
 	}
 
@@ -64,6 +68,10 @@ func conditionOf(a *alert.Alert) diff.Condition {
 		c.Entity = cmp.Or(a.ClientID, a.OwnerID)
 		c.Symptom = historySymptoms[a.Kind]
 		c.Source = fact.History
+	}
+
+	if a.Kind == detect.LostContext && c.Text == "" {
+		c.Text = "The services that " + entity.ServiceName(c.Entity) + " calls start new traces."
 	}
 
 	return c
