@@ -191,7 +191,7 @@ const repeatsSpans = 0.3
 func logs(fs *facts, s scores) {
 	for _, f := range fs.Facts {
 		blamesOther := func(other *fact.Fact) bool {
-			return other.Entity == f.Entity && other.IsClear() && (len(other.Mentions) > 0 || other.IsRefused() && fs.reportsOthers(other))
+			return other.Entity == f.Entity && other.IsClear() && (len(other.Mentions) > 0 || fs.reportsOthers(other))
 		}
 		if f.Source != fact.Logs || slices.ContainsFunc(fs.Facts, blamesOther) {
 			continue

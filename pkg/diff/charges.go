@@ -47,7 +47,7 @@ type charge struct {
 
 func (ch *charge) isDelay() bool { return ch.addedSeconds > 0 }
 
-// compareCharges counts the harmed entries by the work in which they fail, or in which they spend most of their time.
+// compareCharges counts the harmed entries by the work of an affected entity in which they fail, or in which they spend most of their time.
 func (c *comparison) compareCharges() {
 	var sites []chargeSite
 
@@ -72,7 +72,7 @@ func (c *comparison) compareCharges() {
 
 		for site, g := range groupBy(entry.current(), siteOf).all {
 			// Scanners try paths that were never served.
-			if site.outcome == summary.Rejected && !isServed || !c.isCharged(site) {
+			if site.outcome == summary.Rejected && !isServed || !c.isAffected(site.entities()[0].ID()) || !c.includes(site.sender) {
 				continue
 			}
 
@@ -129,14 +129,6 @@ func (c *comparison) chargedEdge(r *summary.Row) edge {
 	}
 
 	return edge{client, owner()}
-}
-
-// isCharged reports whether the harm of a site is a part of the harm to explain.
-func (c *comparison) isCharged(site chargeSite) bool {
-	owner := site.entities()[0].ID()
-	isAffected := c.isAffected(owner) || c.isAffected(site.sender.ID()) || c.isAffected(c.table.Sender(site.entry, "").ID())
-
-	return isAffected && c.includes(site.sender) && !slices.Contains(c.Explained, owner)
 }
 
 // measureCharge returns the unusual harm in the rows of the period that one entry has at a site. reference has the baseline of that entry.

@@ -47,8 +47,6 @@ type Input struct {
 	Conditions               []Condition
 	// Affected has the IDs of the entities whose harm is to be explained. An empty list selects all.
 	Affected []string
-	// Explained has the IDs of the entities whose harm belongs to other incidents. Nothing is charged to them.
-	Explained []string
 }
 
 // Sender describes when a resource has sent a signal.

@@ -64,14 +64,14 @@ func TestChargesCountTheUnusualHarmByItsOwner(t *testing.T) {
 	for _, test := range []struct {
 		name        string
 		usual, now  work
-		explained   []string
+		affected    []string
 		wantSymptom fact.Symptom
 		wantEntity  string
 	}{
 		{name: "nothing differs", now: chargedCart(summary.Request)},
 		{name: "a scanner is rejected", now: scanned},
 		{name: "the failures are usual", usual: failing(summary.Request, "no stock", 0), now: failing(summary.Request, "no stock", 0)},
-		{name: "another incident has the owner", now: slow, explained: []string{"postgresql@db"}},
+		{name: "the owner is not affected", now: slow, affected: []string{"worker"}},
 		{name: "the service fails", now: failing(summary.Request, "no stock", 0), wantSymptom: fact.OwnErrors, wantEntity: "web"},
 		{name: "queries are slow", now: slow, wantSymptom: fact.CallLatency, wantEntity: "postgresql@db"},
 		{name: "the pool is empty", now: failing(summary.Connect, "timeout", 2*time.Second), wantSymptom: fact.PoolWait, wantEntity: "web"},
@@ -82,7 +82,7 @@ func TestChargesCountTheUnusualHarmByItsOwner(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := newShop()
-			s.Explained = test.explained
+			s.Affected = test.affected
 			s.Charges = []*summary.Row{test.now.row(1)}
 			s.BaselineCharges = []*summary.Row{chargedCart(summary.Request).row(10), test.usual.row(10)}
 

@@ -39,12 +39,13 @@ func (c *comparison) compareRequestMetrics() {
 	var sites []measuredSite
 
 	largest := map[measuredSite]shift{}
+	risen := map[measuredSite][]string{}
 
 	for i := range c.Metrics {
 		m := &c.Metrics[i]
 
 		site := measuredSiteOf(m)
-		if site.symptom == "" || !c.isAffected(site.entity) && !c.isAffected(site.caller) || slices.Contains(c.Explained, site.entity) {
+		if site.symptom == "" || !c.isAffected(site.entity) && !c.isAffected(site.caller) {
 			continue
 		}
 
@@ -54,6 +55,9 @@ func (c *comparison) compareRequestMetrics() {
 		}
 
 		s := c.findRise(m, baselines[m.withoutReplica()])
+		if s.size > 0 && !slices.Contains(risen[site], m.Replica) {
+			risen[site] = append(risen[site], m.Replica)
+		}
 		if s.size <= largest[site].size {
 			continue
 		}
@@ -65,7 +69,7 @@ func (c *comparison) compareRequestMetrics() {
 	}
 
 	for _, site := range sites {
-		c.facts = append(c.facts, c.riseFact(site, largest[site]))
+		c.facts = append(c.facts, c.riseFact(site, largest[site], risen[site]))
 	}
 }
 
@@ -117,7 +121,8 @@ func (c *comparison) findRise(m *Metric, before []float64) shift {
 	return s
 }
 
-func (c *comparison) riseFact(site measuredSite, s shift) *fact.Fact {
+// riseFact returns the fact of the largest rise of a site. replicas lists the senders of all its series that have risen.
+func (c *comparison) riseFact(site measuredSite, s shift, replicas []string) *fact.Fact {
 	e := c.table.Sender(s.Service, s.Replica)
 
 	f := &fact.Fact{
@@ -128,7 +133,7 @@ func (c *comparison) riseFact(site measuredSite, s shift) *fact.Fact {
 
 	// compareMeasuredReplicas has found where the harm is.
 	for _, located := range c.facts {
-		isLocated := located.Confined != "" || len(located.Versions) > 0
+		isLocated := located.Version != "" || len(located.Versions) > 0 || slices.Equal(replicas, []string{located.Replica}) && located.Confined != ""
 
 		if isLocated && located.Source == fact.Metrics && located.Entity == f.Entity && located.Symptom == f.Symptom {
 			f.Confined = located.Confined

@@ -21,9 +21,8 @@ type Query struct {
 	Routes   []string `json:"routes,omitempty"`
 	// IncludesSystem is as in diff.Scope.
 	IncludesSystem bool `json:"includesSystem,omitempty"`
-	// Affected and Explained are as in diff.Input.
-	Affected  []string `json:"affected,omitempty"`
-	Explained []string `json:"explained,omitempty"`
+	// Affected is as in diff.Input.
+	Affected []string `json:"affected,omitempty"`
 	// IsChronic is true if the harm has no healthy time to compare with.
 	IsChronic bool `json:"isChronic,omitempty"`
 	// Conditions is not stored, because the result has their facts.

@@ -39,7 +39,6 @@ func (in *reading) rank(ctx context.Context, q explain.Query, until time.Time) (
 func (in *reading) count(q explain.Query, table *identity.Table) ([]*fact.Fact, error) {
 	in.Conditions = slices.Clone(q.Conditions)
 	in.Affected = resolveAll(table, q.Affected)
-	in.Explained = resolveAll(table, q.Explained)
 
 	for n, c := range in.Conditions {
 		in.Conditions[n].Entity = resolve(table, c.Entity)

@@ -110,14 +110,10 @@ func (i *Incident) Query() explain.Query {
 	q.Period = evidence.Range{Start: period.Start, End: max(end, period.Start.Add(minPeriod))}
 
 	// The harm elsewhere in the system belongs to another incident, if one pages at the same time.
-	q.IncludesSystem = true
-
-	for _, g := range i.Others {
-		if other := (Incident{Group: g, Time: i.Time}); g.Pages() && other.Fault().Overlaps(q.Period) {
-			q.IncludesSystem = false
-			q.Explained = sortedIDs(append(q.Explained, i.foreignOwners(g)...))
-		}
-	}
+	q.IncludesSystem = !slices.ContainsFunc(i.Others, func(g incident.Group) bool {
+		other := Incident{Group: g, Time: i.Time}
+		return g.Pages() && other.Fault().Overlaps(q.Period)
+	})
 
 	// Only the routes separate two faults of one service.
 	if slices.ContainsFunc(others, q.Period.Overlaps) {
@@ -131,19 +127,6 @@ func (i *Incident) Query() explain.Query {
 	}
 
 	return q
-}
-
-// foreignOwners returns the owners of the deciding alerts of another incident that own no alert of i.
-func (i *Incident) foreignOwners(other incident.Group) (ids []string) {
-	for _, a := range other.Deciding() {
-		isShared := slices.ContainsFunc(i.Group, func(own *alert.Alert) bool { return own.OwnerID == a.OwnerID })
-
-		if !isShared && !a.IsSymptom() {
-			ids = append(ids, a.OwnerID)
-		}
-	}
-
-	return ids
 }
 
 // HasCause reports whether the incident can have a cause. Lost telemetry has none in the system that it describes.

@@ -60,7 +60,7 @@ func TestEarlierLogDoesNotEndThePeriodBeforeTheFailures(t *testing.T) {
 	assert.Equal(t, i.Time, i.Query().Period.End)
 }
 
-func TestQueryHasTheStatesAndOmitsTheOwnersOfOtherIncidents(t *testing.T) {
+func TestQueryHasTheBadStatesOfOtherIncidents(t *testing.T) {
 	down := &alert.Alert{Blame: alert.Blame{OwnerID: "db"}, Severity: alert.Notice, Start: int64(onset.Add(-time.Minute)), Statement: "db is down."}
 	down.Class = detect.Entity
 	down.Kind = detect.Kind(fact.Unreachable)
@@ -70,7 +70,7 @@ func TestQueryHasTheStatesAndOmitsTheOwnersOfOtherIncidents(t *testing.T) {
 
 	q := i.Query()
 	assert.Equal(t, []string{"orders", "web"}, q.Affected)
-	assert.Equal(t, []string{"search"}, q.Explained)
+	assert.False(t, q.IncludesSystem, "another incident pages")
 	assert.Equal(t, []diff.Condition{{Entity: "db", Symptom: fact.Unreachable, Source: fact.State, Start: down.Start, Text: "db is down.", IsNotice: true}}, q.Conditions)
 }
 
