@@ -39,7 +39,6 @@ func (c *comparison) compareRequestMetrics() {
 	var sites []measuredSite
 
 	largest := map[measuredSite]shift{}
-	risen := map[measuredSite][]string{}
 
 	for i := range c.Metrics {
 		m := &c.Metrics[i]
@@ -55,9 +54,6 @@ func (c *comparison) compareRequestMetrics() {
 		}
 
 		s := c.findRise(m, baselines[m.withoutReplica()])
-		if s.size > 0 && !slices.Contains(risen[site], m.Replica) {
-			risen[site] = append(risen[site], m.Replica)
-		}
 		if s.size <= largest[site].size {
 			continue
 		}
@@ -69,7 +65,7 @@ func (c *comparison) compareRequestMetrics() {
 	}
 
 	for _, site := range sites {
-		c.facts = append(c.facts, c.riseFact(site, largest[site], risen[site]))
+		c.facts = append(c.facts, c.riseFact(site, largest[site]))
 	}
 }
 
@@ -121,8 +117,7 @@ func (c *comparison) findRise(m *Metric, before []float64) shift {
 	return s
 }
 
-// riseFact returns the fact of the largest rise of a site. replicas lists the senders of all its series that have risen.
-func (c *comparison) riseFact(site measuredSite, s shift, replicas []string) *fact.Fact {
+func (c *comparison) riseFact(site measuredSite, s shift) *fact.Fact {
 	e := c.table.Sender(s.Service, s.Replica)
 
 	f := &fact.Fact{
@@ -133,7 +128,7 @@ func (c *comparison) riseFact(site measuredSite, s shift, replicas []string) *fa
 
 	// compareMeasuredReplicas has found where the harm is.
 	for _, located := range c.facts {
-		isLocated := located.Version != "" || len(located.Versions) > 0 || slices.Equal(replicas, []string{located.Replica}) && located.Confined != ""
+		isLocated := located.Confined != "" || len(located.Versions) > 0
 
 		if isLocated && located.Source == fact.Metrics && located.Entity == f.Entity && located.Symptom == f.Symptom {
 			f.Confined = located.Confined
