@@ -44,7 +44,7 @@ func (c *comparison) compareRequestMetrics() {
 		m := &c.Metrics[i]
 
 		site := measuredSiteOf(m)
-		if site.symptom == "" || !c.isAffected(site.entity) && !c.isAffected(site.caller) || slices.Contains(c.Explained, site.entity) {
+		if site.symptom == "" || !c.isAffected(site.entity) && !c.isAffected(site.caller) {
 			continue
 		}
 
