@@ -16,10 +16,6 @@ const (
 	togetherTime = 30 * time.Second
 	// SpreadTime is the time in which a fault reaches pools, queues and callers.
 	SpreadTime = 2 * time.Minute
-	// errorPrefixBytes is the part of two errors that is compared. An error has its arguments at its end.
-	errorPrefixBytes = 60
-	// minMessageBytes excludes errors such as "context deadline exceeded", which unrelated systems share. It is a guess.
-	minMessageBytes = 40
 )
 
 // connection is the evidence that an alert and an incident are in one system. A higher value is stronger.
@@ -71,7 +67,7 @@ func Find(groups []Group, a *alert.Alert, graph alert.Graph) (index int, reason 
 		m := match{pages: g.Pages(), connection: g.connectionTo(a, system, graph), distance: between(onset, a.Start).Abs()}
 		m.beginsTogether = m.distance <= togetherTime+g.uncertainty(a)
 
-		belongs := m.connection != unconnected && (m.beginsTogether || g.isContinuedBy(a))
+		belongs := m.connection != unconnected && (m.beginsTogether || g.isContinuedBy(a, graph))
 		if belongs && (index < 0 || m.isBetter(best)) {
 			index = i
 			best = m
@@ -134,7 +130,7 @@ func (g Group) connectionTo(a *alert.Alert, system map[string]bool, graph alert.
 }
 
 // isContinuedBy reports whether an alert that did not begin with the group has no other origin and no other error.
-func (g Group) isContinuedBy(a *alert.Alert) bool {
+func (g Group) isContinuedBy(a *alert.Alert, graph alert.Graph) bool {
 	onset, last := g.Range()
 	lead, parties := g.Lead(), g.parties()
 
@@ -154,10 +150,28 @@ func (g Group) isContinuedBy(a *alert.Alert) bool {
 	case !hasOrigin(lead): // the spans of requests that hang arrive late
 		isAffected := slices.ContainsFunc(a.Parties(), func(id string) bool { return slices.Contains(parties, id) })
 		return isAffected && (isSpreading || len(lead.Errors()) == 0)
+	case g.isPassedOnBy(a, graph):
+		return isSpreading || ClassOf(lead) == detect.Failed
 	default: // an origin is slow while it recovers
 		isRecovering := between(a.Start, last) <= alert.Aftermath
 		return g.HasOrigin(a.OwnerID) && g.hasErrorOf(a) && (isSpreading || isRecovering)
 	}
+}
+
+// isPassedOnBy reports whether an alert is about failures that give no reason of their own, in a user of an origin of the group.
+// Those are timeouts, or errors whose deeper spans are lost.
+func (g Group) isPassedOnBy(a *alert.Alert, graph alert.Graph) bool {
+	if ClassOf(a) != detect.Failed || givesReason(a) {
+		return false
+	}
+
+	for id := range graph.Dependencies(a.OwnerID) {
+		if id != a.OwnerID && g.HasOrigin(id) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // HasOrigin reports whether the requests of a deciding alert fail or wait in an entity.
@@ -170,33 +184,6 @@ func (g Group) IsConnected(other Group, graph alert.Graph) bool {
 	system := graph.Connected(other.parties()...)
 	return slices.ContainsFunc(g.parties(), func(id string) bool { return system[id] })
 }
-
-// quotes reports whether the group has the error message of an alert, and that message says more than that something has failed.
-func (g Group) quotes(a *alert.Alert) bool {
-	errors := a.Errors()
-	return len(errors) > 0 && len(errors[0].Template) >= minMessageBytes && g.hasErrorOf(a)
-}
-
-// hasErrorOf reports whether the group has the most frequent error of an alert, if that alert has any. Failures without a message
-// are compared by their status code.
-func (g Group) hasErrorOf(a *alert.Alert) bool {
-	errors := a.Errors()
-	if len(errors) == 0 {
-		return ClassOf(a) != detect.Failed || slices.ContainsFunc(g, func(other *alert.Alert) bool { return ClassOf(other) == detect.Failed })
-	}
-
-	isSame := func(e alert.Error) bool {
-		if errors[0].Template == "" {
-			return e.Status == errors[0].Status
-		}
-
-		return prefixOf(e.Template) == prefixOf(errors[0].Template)
-	}
-
-	return slices.ContainsFunc(g, func(other *alert.Alert) bool { return slices.ContainsFunc(other.Errors(), isSame) })
-}
-
-func prefixOf(message string) string { return message[:min(len(message), errorPrefixBytes)] }
 
 // mayShareScope reports whether nothing shows that two entities are in different namespaces or environments.
 func mayShareScope(a, b string) bool {

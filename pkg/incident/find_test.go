@@ -107,6 +107,23 @@ func TestAlertJoinsTheIncidentOfItsOnset(t *testing.T) {
 			want:  together,
 		},
 		{
+			name:  "two services without calls between them fail at one DNS resolver",
+			first: harm{kind: detect.Failed, owner: "web", message: "dial tcp: lookup orders on 10.96.0.10:53: i/o timeout"},
+			next:  harm{kind: detect.Failed, service: "admin", owner: "admin", message: "dial tcp: lookup mail on 10.96.0.10:53: i/o timeout"},
+			want:  together,
+		},
+		{
+			name:  "a client of the slow origin times out",
+			first: slowDatabase,
+			next:  harm{kind: detect.Failed, owner: "orders", client: "web", message: "context deadline exceeded", start: time.Minute},
+			want:  "orders has further symptoms of this fault.",
+		},
+		{
+			name:  "a client of the slow origin has an error of its own",
+			first: slowDatabase,
+			next:  harm{kind: detect.Failed, owner: "orders", message: "invoice has no currency", start: time.Minute},
+		},
+		{
 			name:  "a page does not join a resolved incident",
 			first: harm{kind: detect.Failed, owner: "orders", last: time.Minute, isOver: true},
 			next:  harm{kind: detect.Failed, owner: "orders", start: 3 * time.Minute},

@@ -17,14 +17,13 @@ const minWaitSeconds = 0.5
 func (g Group) OtherOrigins(causeID string, graph alert.Graph) (ids []string) {
 	users, dependencies, system := graph.Users(causeID), graph.Dependencies(causeID), graph.Connected(causeID)
 
-	var waits, failsAtOnce bool
+	// own has the symptoms that begin in the cause.
+	own := slices.DeleteFunc(slices.Clone(g.Deciding()), func(a *alert.Alert) bool {
+		return !hasOrigin(a) || !users[a.OwnerID] || !dependencies[a.OwnerID]
+	})
 
-	for _, a := range g.Deciding() {
-		if hasOrigin(a) && users[a.OwnerID] && dependencies[a.OwnerID] {
-			waits = waits || isWait(a)
-			failsAtOnce = failsAtOnce || !isWait(a)
-		}
-	}
+	mayFail := len(own) == 0 || slices.ContainsFunc(own, func(a *alert.Alert) bool { return !isWait(a) })
+	mayBeSlow := len(own) == 0 || slices.ContainsFunc(own, func(a *alert.Alert) bool { return a.Kind == detect.Slow || fact.IsTimeout(messageOf(a)) })
 
 	isExplained := func(a *alert.Alert) bool {
 		switch id := a.OwnerID; {
@@ -32,10 +31,12 @@ func (g Group) OtherOrigins(causeID string, graph alert.Graph) (ids []string) {
 			return users[id] || dependencies[id]
 		case !hasOrigin(a): // work stops and errors are logged anywhere in the system of a fault
 			return system[id] || !graph[id].IsTraced
+		case users[id] && dependencies[id]:
+			return true
 		case users[id]: // retries delay the users of an entity that fails
-			return isWait(a) || failsAtOnce || !waits
+			return isWait(a) || mayFail
 		case dependencies[id], a.ClientID == causeID:
-			return !isWait(a) || waits || !failsAtOnce
+			return a.Kind != detect.Slow || mayBeSlow
 		default:
 			return false
 		}
@@ -67,12 +68,5 @@ func (g Group) WithoutOrigins(ids []string) Group {
 
 // isWait reports whether the requests of an alert with an origin are slow, or fail after some time and give no other reason.
 func isWait(a *alert.Alert) bool {
-	if a.Kind == detect.Slow {
-		return true
-	}
-
-	errors := a.Errors()
-	givesReason := len(errors) > 0 && fact.Specificity(errors[0].Template) == fact.ReasonText
-
-	return !givesReason && a.Total.AddedSeconds >= minWaitSeconds*max(1, a.Total.Harmed)
+	return a.Kind == detect.Slow || !givesReason(a) && a.Total.AddedSeconds >= minWaitSeconds*max(1, a.Total.Harmed)
 }
