@@ -65,7 +65,7 @@ func Find(groups []Group, a *alert.Alert, graph alert.Graph) (index int, reason 
 		onset, _ := g.Range()
 
 		m := match{pages: g.Pages(), connection: g.connectionTo(a, system, graph), distance: between(onset, a.Start).Abs()}
-		m.beginsTogether = m.distance <= togetherTime+g.uncertainty(a)
+		m.beginsTogether = m.distance <= togetherTime+max(a.Interval, g.Lead().Interval)
 
 		belongs := m.connection != unconnected && (m.beginsTogether || g.isContinuedBy(a, graph))
 		if belongs && (index < 0 || m.isBetter(best)) {
@@ -90,21 +90,18 @@ func (g Group) admits(a *alert.Alert) bool {
 		return false
 	}
 
-	return g.IsOpen() || g.lastsUntil(a) && !a.Pages()
+	return g.IsOpen() || len(g.lastingUntil(a)) > 0 && !a.Pages()
 }
 
-// lastsUntil reports whether the fault of the group had not ended when an alert began. Logs and metrics can outlast a fault, so
-// they count only if no alert has an origin.
-func (g Group) lastsUntil(a *alert.Alert) bool {
+// lastingUntil returns the deciding alerts whose symptoms had not ended when an alert began. Logs and metrics can outlast a fault,
+// so they count only if no alert has an origin. A metric shows a fault only in its next point.
+func (g Group) lastingUntil(a *alert.Alert) Group {
 	lead := g.Lead()
 
-	return slices.ContainsFunc(g.Deciding(), func(other *alert.Alert) bool {
-		return hasOrigin(other) == hasOrigin(lead) && between(other.Last, a.Start) <= alert.Aftermath+g.uncertainty(a)
+	return slices.DeleteFunc(slices.Clone(g.Deciding()), func(other *alert.Alert) bool {
+		return hasOrigin(other) != hasOrigin(lead) || between(other.Last, a.Start) > alert.Aftermath+a.Interval
 	})
 }
-
-// uncertainty returns the error of the distance between the onsets. A metric shows a fault only in its next point.
-func (g Group) uncertainty(a *alert.Alert) time.Duration { return max(a.Interval, g.Lead().Interval) }
 
 // connectionTo returns the connection with an alert. system has the entities that calls connect with that alert.
 func (g Group) connectionTo(a *alert.Alert, system map[string]bool, graph alert.Graph) connection {
@@ -131,42 +128,48 @@ func (g Group) connectionTo(a *alert.Alert, system map[string]bool, graph alert.
 
 // isContinuedBy reports whether an alert that did not begin with the group has no other origin and no other error.
 func (g Group) isContinuedBy(a *alert.Alert, graph alert.Graph) bool {
-	onset, last := g.Range()
-	lead, parties := g.Lead(), g.parties()
-
 	isSameSymptom := func(other *alert.Alert) bool { return other.OwnerID == a.OwnerID && ClassOf(other) == ClassOf(a) }
 	if slices.ContainsFunc(g.Deciding(), isSameSymptom) && g.hasErrorOf(a) {
 		return true
 	}
-	if !g.lastsUntil(a) {
+
+	lasting := g.lastingUntil(a)
+	if len(lasting) == 0 {
 		return false
 	}
 
-	isSpreading := between(onset, a.Start) <= SpreadTime+g.uncertainty(a)
+	onset, last := g.Range()
+	lead, parties := g.Lead(), lasting.parties()
+
+	isSpreading := between(onset, a.Start) <= SpreadTime+a.Interval
+	hasFailures := slices.ContainsFunc(lasting, showsFailures)
 
 	switch {
-	case !hasOrigin(a), !a.Pages():
+	case !a.Pages():
 		return isSpreading || slices.Contains(parties, a.OwnerID)
+	case !hasOrigin(a):
+		return isSpreading || slices.Contains(parties, a.OwnerID) && (hasFailures || !showsFailures(a))
 	case !hasOrigin(lead): // the spans of requests that hang arrive late
 		isAffected := slices.ContainsFunc(a.Parties(), func(id string) bool { return slices.Contains(parties, id) })
-		return isAffected && (isSpreading || len(lead.Errors()) == 0)
-	case g.isPassedOnBy(a, graph):
-		return isSpreading || ClassOf(lead) == detect.Failed
+		return isAffected && (isSpreading || !hasFailures)
+	case ClassOf(a) == detect.Failed && !givesReason(a) && isSpreading && isWait(a): // a timeout
+		return g.HasOrigin(a.OwnerID) || g.isUsedBy(a.OwnerID, graph)
+	case ClassOf(a) == detect.Failed && !givesReason(a) && hasFailures && g.isUsedBy(a.OwnerID, graph): // the deeper spans are lost
+		return true
 	default: // an origin is slow while it recovers
 		isRecovering := between(a.Start, last) <= alert.Aftermath
 		return g.HasOrigin(a.OwnerID) && g.hasErrorOf(a) && (isSpreading || isRecovering)
 	}
 }
 
-// isPassedOnBy reports whether an alert is about failures that give no reason of their own, in a user of an origin of the group.
-// Those are timeouts, or errors whose deeper spans are lost.
-func (g Group) isPassedOnBy(a *alert.Alert, graph alert.Graph) bool {
-	if ClassOf(a) != detect.Failed || givesReason(a) {
-		return false
-	}
+func showsFailures(a *alert.Alert) bool {
+	return ClassOf(a) == detect.Failed || a.Kind == detect.NewErrorLog
+}
 
-	for id := range graph.Dependencies(a.OwnerID) {
-		if id != a.OwnerID && g.HasOrigin(id) {
+// isUsedBy reports whether an entity depends on another entity that is an origin of the group.
+func (g Group) isUsedBy(user string, graph alert.Graph) bool {
+	for id := range graph.Dependencies(user) {
+		if id != user && g.HasOrigin(id) {
 			return true
 		}
 	}

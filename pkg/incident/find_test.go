@@ -115,13 +115,29 @@ func TestAlertJoinsTheIncidentOfItsOnset(t *testing.T) {
 		{
 			name:  "a client of the slow origin times out",
 			first: slowDatabase,
-			next:  harm{kind: detect.Failed, owner: "orders", client: "web", message: "context deadline exceeded", start: time.Minute},
+			next:  harm{kind: detect.Failed, owner: "orders", client: "web", message: "context deadline exceeded", start: time.Minute, wait: 5 * time.Second},
 			want:  "orders has further symptoms of this fault.",
 		},
 		{
 			name:  "a client of the slow origin has an error of its own",
 			first: slowDatabase,
 			next:  harm{kind: detect.Failed, owner: "orders", message: "invoice has no currency", start: time.Minute},
+		},
+		{
+			name:  "a client of the slow origin fails at once",
+			first: slowDatabase,
+			next:  harm{kind: detect.Failed, owner: "orders", client: "web", start: time.Minute, wait: time.Millisecond},
+		},
+		{
+			name:  "an affected service logs errors late in an outage",
+			first: failingDatabase,
+			next:  harm{kind: detect.NewErrorLog, owner: "web", message: "circuit is open", start: 10 * time.Minute},
+			want:  "web has further symptoms of this fault.",
+		},
+		{
+			name:  "an affected service logs errors late in a slowdown",
+			first: slowDatabase,
+			next:  harm{kind: detect.NewErrorLog, owner: "web", message: "invalid host header", start: 10 * time.Minute},
 		},
 		{
 			name:  "a page does not join a resolved incident",

@@ -28,7 +28,9 @@ type harm struct {
 	kind                            detect.Kind
 	service, owner, client, message string
 	// The harm lasts from start to last, which defaults to the present.
-	start, last      time.Duration
+	start, last time.Duration
+	// wait is the duration of a failed request.
+	wait             time.Duration
 	isNotice, isOver bool
 }
 
@@ -38,7 +40,7 @@ func (h harm) at(present time.Duration) *alert.Alert {
 	a := &alert.Alert{Severity: alert.Warning, Start: base + h.start.Milliseconds(), Last: base + present.Milliseconds()}
 	a.Kind = h.kind
 	a.Blame = alert.Blame{ServiceID: "web", OwnerID: h.owner, ClientID: h.client}
-	a.Total = detect.Tally{Requests: requests, Harmed: requests}
+	a.Total = detect.Tally{Requests: requests, Harmed: requests, AddedSeconds: requests * h.wait.Seconds()}
 
 	if h.service != "" {
 		a.ServiceID = h.service
