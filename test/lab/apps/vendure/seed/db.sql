@@ -1,0 +1,5 @@
+CREATE DATABASE vendure;
+CREATE USER vendure IDENTIFIED BY 'vendure';
+GRANT ALL ON vendure.* TO vendure;
+CREATE USER exporter;
+GRANT PROCESS, REPLICATION CLIENT, SELECT ON *.* TO exporter;
