@@ -14,7 +14,7 @@ var (
 	unreachableText  = wordmatch.MustCompile(`(?i)refused|(conn(ection)?|(up)?stream|remote).?(was )?reset|reset ((the )?connection|by peer|before|reason)|unreach|no route|no such host|\bENOTFOUND\b|EAI_AGAIN|shut(ting )?down|starting up`)
 	timeoutText      = wordmatch.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
 	deadlineText     = wordmatch.MustCompile(`(?i)time(d )?out|deadline|gRPC status 4$`)
-	disconnectedText = wordmatch.MustCompile(`(?i)(dis|re)?connect|closed|\bEOF\b|\bEPIPE\b|broken pipe|unavailable|terminat|no (servers|responders)|bad gateway|gateway time-out`)
+	disconnectedText = wordmatch.MustCompile(`(?i)(dis|re)?connect|closed|\bEOF\b|\bEPIPE\b|broken pipe|unavailable|terminat|no (servers|responders)|max retries|bad gateway|gateway time-out`)
 	undeliveredText  = wordmatch.MustCompile(`(?i)refused|unreach|no such host|\bENOTFOUND\b|EAI_AGAIN|UnknownHost|Connect(Error|Exception)`)
 	serverErrorText  = wordmatch.MustCompile(`(?i)^500\b|(HTTP|status(code)?|code):? 500\b|internal server error|^gRPC status (2|13|unknown|internal)$|^(2 UNKNOWN|13 INTERNAL):|code = (Unknown|Internal)\b`)
 	deniedText       = wordmatch.MustCompile(`(?i)(access|command) denied|authentication failed|permission denied for|not permitted to log in|no pg_hba.conf entry|account is locked|login failed for|InvalidAccessKey|SignatureDoesNotMatch|\b(NOAUTH|WRONGPASS)\b`)

@@ -56,3 +56,12 @@ func TestErrorClasses(t *testing.T) {
 		}
 	}
 }
+
+func TestClientThatRunsOutOfRetriesHasGotNoAnswer(t *testing.T) {
+	for _, text := range []string{
+		"Reached the max retries per request limit (which is 0).",
+		"HTTPSPool(host='pay', port=443): Max retries exceeded with url: /charge",
+	} {
+		require.True(t, IsUnprocessed(text), text)
+	}
+}
