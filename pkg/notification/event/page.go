@@ -66,8 +66,17 @@ func (m Message) Page() *Page {
 	m.Incident.View = m.Incident.View.withoutDetails()
 
 	p := m.wholePage()
-	texts, quotes := p.texts()
+	_, quotes := p.texts()
 	cutLongest(quotes, p.excessWords(), minQuoteWords)
+
+	// A few whole statements say more than many cut ones. The origin repeats the first suspect.
+	for _, label := range []string{"Fact", "Origin", "Suspect C"} {
+		if p.excessWords() > 0 {
+			p.remove(label)
+		}
+	}
+
+	texts, _ := p.texts()
 	cutLongest(texts, p.excessWords(), 1)
 
 	return p
@@ -123,6 +132,21 @@ func (p *Page) add(label, text string) {
 	if text != "" {
 		p.Lines = append(p.Lines, Line{Label: label, Text: text})
 	}
+}
+
+// remove deletes the first line with a label, and the lines that support it.
+func (p *Page) remove(label string) {
+	start := slices.IndexFunc(p.Lines, func(l Line) bool { return l.Label == label })
+	if start < 0 {
+		return
+	}
+
+	end := start + 1
+	for end < len(p.Lines) && p.Lines[end].Kind != Statement {
+		end++
+	}
+
+	p.Lines = slices.Delete(p.Lines, start, end)
 }
 
 // causeLines returns each candidate and each other fault, followed by its error or else its fact.
