@@ -128,7 +128,10 @@ func (g Group) connectionTo(a *alert.Alert, system map[string]bool, graph alert.
 
 // isContinuedBy reports whether an alert that did not begin with the group has no other origin and no other error.
 func (g Group) isContinuedBy(a *alert.Alert, graph alert.Graph) bool {
-	isSameSymptom := func(other *alert.Alert) bool { return other.OwnerID == a.OwnerID && ClassOf(other) == ClassOf(a) }
+	isSameSymptom := func(other *alert.Alert) bool {
+		return other.OwnerID == a.OwnerID && ClassOf(other) == ClassOf(a) && (other.IsFiring() || a.Start <= other.Resolved)
+	}
+
 	if slices.ContainsFunc(g.Deciding(), isSameSymptom) && g.hasErrorOf(a) {
 		return true
 	}
@@ -177,9 +180,9 @@ func (g Group) isUsedBy(user string, graph alert.Graph) bool {
 	return false
 }
 
-// HasOrigin reports whether the requests of a deciding alert fail or wait in an entity.
+// HasOrigin reports whether the requests of a deciding alert that still fires fail or wait in an entity.
 func (g Group) HasOrigin(id string) bool {
-	return slices.ContainsFunc(g.Deciding(), func(a *alert.Alert) bool { return hasOrigin(a) && a.OwnerID == id })
+	return slices.ContainsFunc(g.Deciding(), func(a *alert.Alert) bool { return a.IsFiring() && hasOrigin(a) && a.OwnerID == id })
 }
 
 // IsConnected reports whether calls connect the entities of two groups.

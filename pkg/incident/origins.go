@@ -8,8 +8,13 @@ import (
 	"github.com/triflow/triflow/pkg/detect"
 )
 
-// minWaitSeconds separates a timeout from a request that fails at once. It is a guess.
-const minWaitSeconds = 0.5
+// These numbers are guesses.
+const (
+	// minWaitSeconds separates a timeout from a request that fails at once.
+	minWaitSeconds = 0.5
+	// outlastTime is the time after a fault from which the remaining symptoms are not its aftermath.
+	outlastTime = 2 * alert.Aftermath
+)
 
 // OtherOrigins returns the entities with paging alerts that the entity causeID does not explain, sorted. The cause explains its
 // users, its dependencies, and the entities that have one of their errors. However, a slowdown and failures that occur at once do
@@ -64,6 +69,39 @@ func (g Group) WithoutOrigins(ids []string) Group {
 	}
 
 	return rest
+}
+
+// Outlasting returns the alerts that begin in some entities and still fire, if the rest of the fault has resolved and those alerts
+// have had symptoms long after it. Otherwise it returns nil.
+func (g Group) Outlasting(ids []string) (alerts Group) {
+	rest := g.WithoutOrigins(ids)
+	if len(rest) == len(g) {
+		return nil
+	}
+
+	var last int64
+
+	for _, a := range rest.Deciding() {
+		if hasOrigin(a) || a.IsState() {
+			if a.IsFiring() {
+				return nil
+			}
+
+			last = max(last, a.Last)
+		}
+	}
+
+	for _, a := range g {
+		if a.IsFiring() && slices.Contains(ids, a.OwnerID) {
+			alerts = append(alerts, a)
+		}
+	}
+
+	if !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Pages() && between(last, a.Last) > outlastTime }) {
+		return nil
+	}
+
+	return alerts
 }
 
 // isWait reports whether the requests of an alert with an origin are slow, or fail after some time and give no other reason.

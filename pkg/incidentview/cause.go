@@ -205,7 +205,13 @@ func (b *builder) setReasons() {
 	case unknown, stated:
 		return
 	case twoCandidates:
-		b.addMissing("The facts support A and B about equally. One may cause the other")
+		relation := "One may cause the other"
+		if slices.Contains(b.incident.GetOtherOriginIds(), b.causes[1].GetServiceId()) {
+			relation = "They may be two separate faults"
+		}
+
+		b.addMissing("The facts support A and B about equally. " + relation)
+
 		return
 	default:
 	}

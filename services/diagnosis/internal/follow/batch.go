@@ -87,6 +87,8 @@ type change struct {
 	isTouched, hasGrown bool
 	// isInherited is true if an incident of an earlier version gets its first alerts.
 	isInherited bool
+	// wasSplit is true if the step has moved the alerts of the incident out of another incident.
+	wasSplit bool
 }
 
 // newBatch returns a batch for the context's tenant.

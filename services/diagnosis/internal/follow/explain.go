@@ -259,7 +259,7 @@ func (s *step) noteFailure(ctx context.Context, c *change, err error) {
 // one. found is its explanation, or nil.
 func (s *step) joinSameFault(c *change, found *explain.Result) error {
 	cause := report.FirstCause(c.incident()).GetServiceId()
-	if found == nil || cause == "" {
+	if found == nil || cause == "" || c.wasSplit {
 		return nil
 	}
 
@@ -288,22 +288,29 @@ func (s *step) joinSameFault(c *change, found *explain.Result) error {
 	return nil
 }
 
-// isSameFault reports whether two incidents have one cause. The ranking tends to blame a fault that is already there, so a mere
-// suspect needs calls between the incidents, and a much later incident needs the same origin and the same fault type.
+// isSameFault reports whether two incidents have one cause. The ranking tends to blame a fault that is already there, so the cause
+// must be able to reach the new symptoms, and a much later incident needs the same origin and the same fault type.
 func (s *step) isSameFault(earlier, next *change) bool {
-	start, last := earlier.alerts.Range()
-	nextStart, _ := next.alerts.Range()
-
-	switch {
-	case !report.SameEntity(earlier.incident(), next.incident()):
+	if !report.SameEntity(earlier.incident(), next.incident()) {
 		return false
-	case since(start, nextStart).Abs() <= incident.SpreadTime:
-		return next.incident().GetVerdict() != diagnosisv1.Verdict_VERDICT_INCONCLUSIVE || earlier.alerts.IsConnected(next.alerts, s.Graph)
 	}
 
-	hasSameType := report.FirstCause(earlier.incident()).GetFaultType() == report.FirstCause(next.incident()).GetFaultType()
+	start, _ := earlier.alerts.Range()
+	nextStart, _ := next.alerts.Range()
+	cause, lead := report.FirstCause(next.incident()), next.alerts.Lead()
 
-	return hasSameType && nextStart <= last && earlier.alerts.HasOrigin(next.alerts.Lead().OwnerID)
+	// The users of a host, a resolver or a store without spans may be unknown.
+	isLikely := next.incident().GetVerdict() != diagnosisv1.Verdict_VERDICT_INCONCLUSIVE
+	mayBeShared := isLikely && (lead.IsSymptom() || !s.Graph[cause.GetServiceId()].IsTraced)
+
+	switch {
+	case since(start, nextStart).Abs() > incident.SpreadTime:
+		return cause.GetFaultType() == report.FirstCause(earlier.incident()).GetFaultType() && earlier.alerts.HasOrigin(lead.OwnerID)
+	case lead.IsSymptom():
+		return mayBeShared || earlier.alerts.IsConnected(next.alerts, s.Graph)
+	default:
+		return mayBeShared || s.Graph.Dependencies(lead.OwnerID)[cause.GetServiceId()]
+	}
 }
 
 // merge moves all alerts of an incident into another one.

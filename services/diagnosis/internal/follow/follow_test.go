@@ -192,6 +192,30 @@ func TestTwoFaultsInOneIncidentReachBothTeams(t *testing.T) {
 	require.NotNil(t, report.MuteOf(i, []*diagnosisv1.Mute{mute("payment"), mute("search")}, epoch))
 }
 
+func TestFaultThatOutlastsTheFirstOneGetsItsOwnIncident(t *testing.T) {
+	search := harm{service: "web", route: "GET /search", owner: "search", start: minute, end: 12 * minute, message: "index is missing"}
+
+	returned := checkout
+	returned.start = 8 * minute
+	returned.end = 12 * minute
+
+	f := newFixture(t)
+	f.run(0, 10*minute, checkout, search, returned)
+
+	want := []string{"1m30s opened warning payment", "6m0s resolved warning payment", "6m0s opened warning search", "8m30s opened warning payment"}
+	require.ElementsMatch(t, want, f.messages())
+}
+
+func TestLaterFaultDoesNotJoinACauseThatItDoesNotDependOn(t *testing.T) {
+	search := harm{service: "web", route: "GET /search", owner: "search", start: 2 * minute, end: 5 * minute, message: "index is missing"}
+
+	f := newFixture(t)
+	f.stores.causes = map[string]string{"search": "payment"}
+	f.run(0, 3*minute, checkout, search)
+
+	require.Len(t, f.incidents(), 2)
+}
+
 func TestRuleMakesErrorLogPage(t *testing.T) {
 	logs := harm{service: "search", owner: "search", kind: detect.NewErrorLog, end: never, pageAfter: never, message: "index is corrupt"}
 

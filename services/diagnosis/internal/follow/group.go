@@ -45,6 +45,7 @@ func (s *step) group() {
 	}
 
 	for _, c := range s.active {
+		s.splitOtherFault(c)
 		s.moveLeftoverLogs(c)
 	}
 
