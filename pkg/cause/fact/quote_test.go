@@ -62,6 +62,6 @@ func TestClientThatRunsOutOfRetriesHasGotNoAnswer(t *testing.T) {
 		"Reached the max retries per request limit (which is 0).",
 		"HTTPSPool(host='pay', port=443): Max retries exceeded with url: /charge",
 	} {
-		require.True(t, IsUnprocessed(text), text)
+		assert.True(t, IsUnprocessed(text), text)
 	}
 }
