@@ -20,7 +20,6 @@ var features = []feature{
 	{"slow_calls", harmIn(fact.CallLatency, fact.Transit)},
 	{"store", harmOf(isStore)},
 	{"untraced", harmOf(isUntraced)},
-	{"one_replica", oneReplica},
 	{"down", down},
 	{"changes", changes},
 	{"resources", strongest(isOfResources)},
@@ -75,15 +74,6 @@ func harmOf(selects func(Entity) bool) func(*facts, scores) {
 func isStore(e Entity) bool { return e.Kind == evidence.Database }
 
 func isUntraced(e Entity) bool { return !e.IsTraced }
-
-// oneReplica scores the share of all harm that is confined to some replicas or one version of an entity.
-func oneReplica(fs *facts, s scores) {
-	for _, f := range fs.Facts {
-		if f.Confined != "" {
-			s.add(f.Confined, fs.shares[f], f)
-		}
-	}
-}
 
 // strongest returns a feature that scores the strongest selected fact of an entity, by how much that entity has to do with the harm.
 func strongest(selects func(*facts, *fact.Fact) bool) func(*facts, scores) {

@@ -95,7 +95,6 @@ func TestEachFeatureScoresItsEvidence(t *testing.T) {
 		"slow_calls":     {slowQueries, "db"},
 		"store":          {slowQueries, "db"},
 		"untraced":       {slowQueries, "db"},
-		"one_replica":    {newFact(fact.Charges, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Confined = "orders" }), "orders"},
 		"down":           {newFact(fact.Metrics, fact.Silence, "orders", 0), "orders"},
 		"changes":        {newFact(fact.Change, fact.NewVersion, "orders", 0), "orders"},
 		"resources":      {newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries), "orders"},
