@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
 )
@@ -155,14 +156,26 @@ func (g Group) isContinuedBy(a *alert.Alert, graph alert.Graph) bool {
 	case !hasOrigin(lead): // the spans of requests that hang arrive late
 		isAffected := slices.ContainsFunc(a.Parties(), func(id string) bool { return slices.Contains(parties, id) })
 		return isAffected && (isSpreading || !hasFailures)
-	case ClassOf(a) == detect.Failed && !givesReason(a) && isSpreading && isWait(a): // a timeout
-		return g.HasOrigin(a.OwnerID) || g.isUsedBy(a.OwnerID, graph)
+	case isSpreading && g.isTimeoutOf(a, graph):
+		return true
 	case ClassOf(a) == detect.Failed && !givesReason(a) && hasFailures && g.isUsedBy(a.OwnerID, graph): // the deeper spans are lost
 		return true
 	default: // an origin is slow while it recovers
 		isRecovering := between(a.Start, last) <= alert.Aftermath
 		return g.HasOrigin(a.OwnerID) && g.hasErrorOf(a) && (isSpreading || isRecovering)
 	}
+}
+
+// isTimeoutOf reports whether an alert is about requests that have waited for an origin of the group. Outside that origin, only their
+// message shows that.
+func (g Group) isTimeoutOf(a *alert.Alert, graph alert.Graph) bool {
+	if ClassOf(a) != detect.Failed || !isWait(a) {
+		return false
+	}
+
+	isNear := g.HasOrigin(a.ClientID) || g.isUsedBy(a.OwnerID, graph)
+
+	return g.HasOrigin(a.OwnerID) || isNear && fact.IsTimeout(messageOf(a))
 }
 
 func showsFailures(a *alert.Alert) bool {
