@@ -86,7 +86,8 @@ func TestFactsOfFiles(t *testing.T) {
 		"fault":               {args: []string{"diff", lastMinute, plain}, want: facts},
 		"constant attributes": {args: []string{"diff", lastMinute, qualified}, want: facts},
 		"incident":            {args: []string{"diagnose", "--all", plain}, want: []string{`postgresql@orders .* -> 400 ms`}},
-		"no baseline":         {args: []string{"diff", plain}, want: []string{"There is no baseline", "30 of 240"}},
+		"no baseline":         {args: []string{"diff", "--start=2026-01-01T00:00:00Z", plain}, want: []string{"There is no baseline", "30 of 240"}},
+		"short file":          {args: []string{"diff", plain}, want: []string{"The baseline is 2m0s", "0 of 120 -> 30 of 120"}},
 		"empty period":        {args: []string{"diff", "--end=2025-01-01T00:00:00Z", plain}, want: []string{"the period has no telemetry"}},
 		"oversized period":    {args: []string{"diff", "--start=2025-01-01T00:00:00Z", plain}, want: []string{"must be at most 6 hours"}},
 	}

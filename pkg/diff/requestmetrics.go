@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 )
 
 // maxRise limits the factor by which a metric counts as harm. The usual errors can be almost zero, which gives any factor.
@@ -22,8 +23,9 @@ type measuredSite struct {
 
 // compareRequestMetrics counts the harm that only request metrics show. Several series measure the same requests, so the largest
 // rise of each site counts. That factor falls from a callee to its callers, whose usual latency includes the latency of the callee.
+// Without a baseline, all failures count.
 func (c *comparison) compareRequestMetrics() {
-	if !c.hasBaseline() || c.hasTracedHarm() || c.hasHarmIn(fact.History) {
+	if c.hasTracedHarm() || c.hasHarmIn(fact.History) {
 		return
 	}
 
@@ -124,6 +126,12 @@ func (c *comparison) riseFact(site measuredSite, s shift) *fact.Fact {
 		Source: fact.Metrics, Symptom: site.symptom, Entity: site.entity, Caller: site.caller, Harm: 1 + math.Log(s.size), Strength: 1,
 		Onset: evidence.Time(s.onset), Series: seriesOf(s.Entity, s.Metric), IsGuessed: s.Meaning.Guessed(),
 		Text: "Metrics of " + entity.ServiceName(s.Entity) + ": " + s.describe(e) + ".",
+	}
+
+	for _, key := range semconv.HTTPStatusCode.Keys() {
+		if status := s.Attributes[key]; status != "" && s.Meaning.Failed {
+			f.Quote = statusText(status)
+		}
 	}
 
 	// compareMeasuredReplicas has found where the harm is.

@@ -81,7 +81,7 @@ func Find(groups []Group, a *alert.Alert, graph alert.Graph) (index int, reason 
 	case best.beginsTogether:
 		return index, "their symptoms began together."
 	default:
-		return index, fmt.Sprintf("%s has further symptoms of this fault.", entity.ServiceName(a.OwnerID))
+		return index, fmt.Sprintf("%s has further symptoms of this fault.", cmp.Or(entity.ServiceName(a.OwnerID), "the system"))
 	}
 }
 
