@@ -257,6 +257,7 @@ func (m Message) place() string {
 	if m.Tenant != "" {
 		parts = append(parts, "tenant "+m.Tenant)
 	}
+
 	for _, team := range nonEmpty(append([]string{m.Incident.Team}, m.Incident.OtherTeams...)...) {
 		parts = append(parts, "team "+team)
 	}
