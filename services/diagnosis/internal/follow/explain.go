@@ -176,7 +176,7 @@ func (s *step) explain(ctx context.Context, c *change) *explain.Result {
 		return nil
 	}
 
-	if c.mayReplaceCause(found.Diagnosis) {
+	if c.mayReplaceCause(found.Diagnosis, s.Time) {
 		report.SetDiagnosis(c.record, found.Scene, found.Diagnosis)
 		s.describe(c)
 		c.setOtherOrigins(found)
@@ -187,9 +187,9 @@ func (s *step) explain(ctx context.Context, c *change) *explain.Result {
 	return found
 }
 
-// mayReplaceCause reports whether a diagnosis may replace the diagnosis of the incident. A named cause is not replaced by none, and a
-// resolved incident keeps its more probable cause.
-func (c *change) mayReplaceCause(d result.Diagnosis) bool {
+// mayReplaceCause reports whether a diagnosis may replace the diagnosis of the incident. A named cause is not replaced by none, and an
+// incident whose symptoms have ended keeps its more probable cause.
+func (c *change) mayReplaceCause(d result.Diagnosis, now int64) bool {
 	current := report.FirstCause(c.incident())
 
 	switch {
@@ -199,7 +199,10 @@ func (c *change) mayReplaceCause(d result.Diagnosis) bool {
 		return false
 	}
 
-	return c.alerts.IsOpen() || d.Causes[0].Entity == current.GetServiceId() || d.Causes[0].Confidence > current.GetConfidence()
+	_, last := c.alerts.Range()
+	isOngoing := c.alerts.IsOpen() && since(last, now) <= alert.Aftermath+c.alerts.Lead().Interval
+
+	return isOngoing || d.Causes[0].Entity == current.GetServiceId() || d.Causes[0].Confidence > current.GetConfidence()
 }
 
 // await returns the result of an explanation, or fails when ctx ends. The goroutine of a slow explanation outlives the call,

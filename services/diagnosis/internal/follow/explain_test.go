@@ -203,3 +203,22 @@ func TestResolvedIncidentKeepsItsMostProbableCause(t *testing.T) {
 		require.Equal(t, []string{"1m30s opened warning payment", "6m0s resolved warning " + want}, f.messages())
 	}
 }
+
+func TestIncidentKeepsItsMostProbableCauseOnceItsSymptomsHaveEnded(t *testing.T) {
+	short := checkout
+	short.end = 2*minute + 20*time.Second
+
+	f := newFixture(t)
+	f.stores.confidence = 0.8
+	f.run(0, 2*minute+30*time.Second, short)
+
+	explanations := f.stores.explanations
+
+	f.stores.causes = map[string]string{"payment": "web"}
+	f.stores.confidence = 0.5
+	f.run(2*minute+30*time.Second, 3*minute+10*time.Second, short)
+
+	require.Greater(t, f.stores.explanations, explanations)
+	require.True(t, report.IsOpen(f.incidents()[0]))
+	require.Equal(t, "payment", report.FirstCause(f.incidents()[0]).GetServiceId())
+}
