@@ -48,9 +48,9 @@ func TestHistorySurvivesRestart(t *testing.T) {
 	s = startAll(t, data)
 
 	for args, want := range map[string]string{
-		"services --window 72h":                    `api,namespace=billing +service +1 `,
+		"services --window 72h":                    `api \(billing\) +service +1 `,
 		"services api,namespace=shop --window 72h": `h1 +1.2 +1 `,
-		"graph --window 72h":                       `api,namespace=shop +postgresql@db +1 `,
+		"graph --window 72h":                       `api \(shop\) +postgresql@db +1 `,
 		"entities --kind host --service api":       `host:h1 +logs,metrics,traces`,
 	} {
 		out, err := exec.Command(binaryPath, append(strings.Fields(args), "--server", s.rest)...).CombinedOutput()
